@@ -184,7 +184,7 @@ func record(t *testing.T, binary, crashed string) (moments []string) {
 	p.Kill()
 	raw, err := os.ReadFile(file)
 	must(t, err)
-	for _, m := range strings.Split(strings.TrimSpace(string(raw)), "\n") {
+	for m := range strings.SplitSeq(strings.TrimSpace(string(raw)), "\n") {
 		if !slices.Contains(moments, m) {
 			moments = append(moments, m)
 		}

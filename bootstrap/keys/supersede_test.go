@@ -42,7 +42,7 @@ func TestStanding(t *testing.T) {
 		"reversed":                {[]Claim{replaced, signature(old, Superseding)}, false, true},
 	} {
 		g, user := NewWithT(t), User{Ring: &Ring{}, Holder: "vault-0." + old}
-		history := History{{Claim: Claim{Holder: user.Holder, Phase: Stored}}}
+		history := History{{Holder: user.Holder, Phase: Stored}}
 		for _, claim := range c.later {
 			history = append(history, Signature{Claim: claim})
 		}
@@ -57,8 +57,8 @@ func TestStanding(t *testing.T) {
 func TestACopyWritesOnlyItsOwnKeys(t *testing.T) {
 	g, user := NewWithT(t), User{Holder: "vault-0." + restored, Copy: true}
 	g.Expect(user.Standing(nil).Err()).To(MatchError(ErrReadOnly))
-	g.Expect(user.Standing(History{{Claim: Claim{Holder: "vault-0." + old, Phase: Stored}}}).Err()).To(MatchError(ErrReadOnly))
-	g.Expect(user.Standing(History{{Claim: Claim{Holder: user.Holder, Phase: Claimed}}}).Err()).To(Succeed())
+	g.Expect(user.Standing(History{{Holder: "vault-0." + old, Phase: Stored}}).Err()).To(MatchError(ErrReadOnly))
+	g.Expect(user.Standing(History{{Holder: user.Holder, Phase: Claimed}}).Err()).To(Succeed())
 }
 
 func TestSupersede(t *testing.T) {
@@ -134,7 +134,7 @@ func TestWhatHappensDuringARestoreRefusesIt(t *testing.T) {
 
 func TestAChainOfRestoresIsReversed(t *testing.T) {
 	g, now := NewWithT(t), time.Now()
-	history := History{{Claim: Claim{Holder: "vault-0." + old, Phase: Stored}}}
+	history := History{{Holder: "vault-0." + old, Phase: Stored}}
 	const third = "vault@0000000c"
 	for _, deployment := range []string{restored, third, old} {
 		history = append(history, Signature{Claim: signature(deployment, Superseding)})

@@ -62,9 +62,9 @@ func newAPIServer(t *testing.T, pods ...string) *apiServer {
 	s.mount("ca.crt", string(ca.PEM()))
 	s.mount("namespace", "vault")
 	for _, name := range pods {
-		s.pods[name] = &corev1.Pod{TypeMeta: metav1.TypeMeta{Kind: "Pod", APIVersion: "v1"},
-			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault", UID: "uid-of-pod", ResourceVersion: s.next(),
-				Labels: map[string]string{"vault-active": "false"}, Annotations: map[string]string{"vaultproof.dev/hold": "audit"}}}
+		s.pods[name] = &corev1.Pod{Kind: "Pod", APIVersion: "v1",
+			Name: name, Namespace: "vault", UID: "uid-of-pod", ResourceVersion: s.next(),
+			Labels: map[string]string{"vault-active": "false"}, Annotations: map[string]string{"vaultproof.dev/hold": "audit"}}
 	}
 	return s
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,10 +67,10 @@ func Newest(ctx context.Context, store objectstore.Store) ([]Found, error) {
 	}
 	var out []Found
 	seen := map[string]bool{}
-	for i := len(all) - 1; i >= 0; i-- {
-		_, cluster, _ := taken(all[i].Name)
+	for _, a := range slices.Backward(all) {
+		_, cluster, _ := taken(a.Name)
 		if !seen[cluster] {
-			out = append(out, Found{Name: all[i].Name, Cluster: cluster, At: all[i].at, Size: all[i].Size})
+			out = append(out, Found{Name: a.Name, Cluster: cluster, At: a.at, Size: a.Size})
 		}
 		seen[cluster] = true
 	}

@@ -46,7 +46,7 @@ func TestOutdatedDeploymentsAreNotCurrent(t *testing.T) {
 		"superseded": {{Holder: restored, Phase: keys.Stored, Restored: true, Event: keys.Superseding}},
 		"retired":    {{Holder: restored, Phase: keys.Stored, Restored: true}, {Holder: old, Phase: keys.Stored, Retired: true}},
 	} {
-		history := keys.History{{Claim: keys.Claim{Holder: old, Phase: keys.Stored}}}
+		history := keys.History{{Holder: old, Phase: keys.Stored}}
 		for _, claim := range later {
 			history = append(history, keys.Signature{Claim: claim})
 		}

@@ -54,7 +54,7 @@ func (d Deployment) checkKeyStoreAccess(ctx context.Context, client kubernetes.I
 	own := d.Stack.Custody
 	check := accessCheck{
 		stack:    d.Stack,
-		accounts: &remover{Removal: Removal{Namespace: d.Stack.Namespace}, client: client},
+		accounts: &remover{Namespace: d.Stack.Namespace, client: client},
 		config: custody.Config{
 			Project: own.Project, Region: own.Region, Endpoint: own.Endpoint, Audience: own.Audience, CAPEM: own.CAPEM, Dial: dial,
 		},

@@ -138,7 +138,7 @@ func TestOnlyTokensOfGKEAreExchanged(t *testing.T) {
 	ctx := context.WithValue(t.Context(), oauth2.HTTPClient, &http.Client{Transport: service})
 	check := accessCheck{
 		stack:    stack.Options{Custody: stack.Custody{Project: "keys", Audience: googleAudience}},
-		accounts: &remover{Removal: Removal{Namespace: "vault"}, client: clusterWithTokens(h, sm.Issuer)},
+		accounts: &remover{Namespace: "vault", client: clusterWithTokens(h, sm.Issuer)},
 	}
 	if _, err := check.vaultTokens(ctx); err == nil {
 		t.Error("a token of a cluster other than GKE would be sent to Google")

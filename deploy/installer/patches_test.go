@@ -90,9 +90,8 @@ func TestATrialUsesThePatchedPod(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := fake.NewClientset(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-		Name: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy},
-	}})
+	client := fake.NewClientset(&corev1.Namespace{
+		Name: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}})
 	pods, err := d.pods(t.Context(), nil, client)
 	if err != nil {
 		t.Fatal(err)

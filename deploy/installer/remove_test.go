@@ -20,8 +20,8 @@ import (
 )
 
 func TestSandboxIsNotRemovedAsADeployment(t *testing.T) {
-	client := fake.NewClientset(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team", Labels: map[string]string{target.SandboxLabel: "team"}}})
-	r := &remover{client: client, Removal: Removal{Namespace: "team", Data: true, Keys: true}}
+	client := fake.NewClientset(&corev1.Namespace{Name: "team", Labels: map[string]string{target.SandboxLabel: "team"}})
+	r := &remover{client: client, Namespace: "team", Data: true, Keys: true}
 	if _, err := r.run(t.Context()); err == nil || !strings.Contains(err.Error(), "is a sandbox") || len(client.Actions()) != 1 {
 		t.Errorf("got %v after the requests %v", err, client.Actions())
 	}
@@ -29,7 +29,7 @@ func TestSandboxIsNotRemovedAsADeployment(t *testing.T) {
 
 func TestOnlyADiscoveredKeyStoreEndpointIsGuarded(t *testing.T) {
 	for override, want := range map[string]string{"": "store.example.org:443", "127.0.0.1:8443": "127.0.0.1:8443"} {
-		r := &remover{client: fake.NewClientset(), Removal: Removal{Namespace: "vault", Custody: override}}
+		r := &remover{client: fake.NewClientset(), Namespace: "vault", Custody: override}
 		config := r.keyStoreConfig(map[string]string{"project": "p", "endpoint": "store.example.org:443"})
 		if config.Endpoint != want || (config.Dial != nil) != (override == "") {
 			t.Errorf("--custody-endpoint %q: got endpoint %s, guarded: %t", override, config.Endpoint, config.Dial != nil)
@@ -40,11 +40,11 @@ func TestOnlyADiscoveredKeyStoreEndpointIsGuarded(t *testing.T) {
 // Two Vaults with the same keys would wait for each other forever.
 func TestAnotherVaultsKeysAreNoticed(t *testing.T) {
 	client := fake.NewClientset(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: custodyMap, Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}},
-		Data:       map[string]string{"project": "p", "prefix": "vault"},
+		Namespace: "a", Name: custodyMap, Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy},
+		Data: map[string]string{"project": "p", "prefix": "vault"},
 	}, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "a-copy", Name: custodyMap, Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}},
-		Data:       map[string]string{"project": "p", "prefix": "vault"},
+		Namespace: "a-copy", Name: custodyMap, Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy},
+		Data: map[string]string{"project": "p", "prefix": "vault"},
 	})
 	for name, c := range map[string]struct {
 		own    stack.Options
@@ -72,7 +72,7 @@ func TestDataIsNotLeftWithoutItsKeys(t *testing.T) {
 
 // An object that cannot be listed would remain, although the removal reports success.
 func TestRemovalRequiresListPermissions(t *testing.T) {
-	r := &remover{Removal: Removal{Namespace: "vault"}}
+	r := &remover{Namespace: "vault"}
 	for kind, needed := range map[string]bool{
 		"statefulsets.apps": true, "secrets": true, "networkpolicies.networking.k8s.io": true, "rolebindings.rbac.authorization.k8s.io": true,
 		"certificates.example.org": false, "metrics.k8s.io/v1beta1": false,
@@ -121,12 +121,12 @@ func TestKeptObjects(t *testing.T) {
 func TestRetainedVolumesAreNamed(t *testing.T) {
 	claim := func(name, volume string) *corev1.PersistentVolumeClaim {
 		return &corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}},
-			Spec:       corev1.PersistentVolumeClaimSpec{VolumeName: volume},
+			Namespace: "vault", Name: name, Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy},
+			Spec: corev1.PersistentVolumeClaimSpec{VolumeName: volume},
 		}
 	}
 	volume := func(name string, policy corev1.PersistentVolumeReclaimPolicy) *corev1.PersistentVolume {
-		return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeReclaimPolicy: policy}}
+		return &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{PersistentVolumeReclaimPolicy: policy}}
 	}
 	client := fake.NewClientset(claim("a", "kept"), claim("b", "deleted"), claim("c", "gone"), claim("d", ""), claim("e", "unseen"),
 		volume("kept", corev1.PersistentVolumeReclaimRetain), volume("deleted", corev1.PersistentVolumeReclaimDelete))
@@ -135,7 +135,7 @@ func TestRetainedVolumesAreNamed(t *testing.T) {
 		return unseen, nil, apierrors.NewForbidden(corev1.Resource("persistentvolumes"), "unseen", nil)
 	})
 	for _, data := range []bool{true, false} {
-		r := &remover{Removal: Removal{Namespace: "vault", Data: data}, client: client}
+		r := &remover{Namespace: "vault", Data: data, client: client}
 		err := r.retained(t.Context())
 		messages := strings.Join(r.messages, "\n")
 		if err != nil || data != strings.HasPrefix(messages, "PersistentVolume kept was kept") || data != strings.Contains(messages, "\nPersistentVolume unseen may remain") || strings.Count(messages, "PersistentVolume") > 2 {

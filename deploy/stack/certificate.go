@@ -110,7 +110,7 @@ func keypairOf(secret *corev1.Secret) issuer.Keypair {
 
 func tlsObject(meta metav1.ObjectMeta, pair issuer.Keypair) *corev1.Secret {
 	return &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
+		APIVersion: "v1", Kind: "Secret",
 		ObjectMeta: meta,
 		Type:       corev1.SecretTypeTLS,
 		Data:       map[string][]byte{corev1.TLSCertKey: pair.Cert, corev1.TLSPrivateKeyKey: pair.Key, "ca.crt": pair.CA},

@@ -93,7 +93,7 @@ func TestCertManagerSecretsAreNotForeign(t *testing.T) {
 		"written by another client":       {certManager, "", false},
 		"cert-manager is not installed":   {nil, "vault-server", false},
 	} {
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: tlsSecret, Annotations: map[string]string{certManagerName: c.certificate}}}
+		secret := &corev1.Secret{Namespace: "vault", Name: tlsSecret, Annotations: map[string]string{certManagerName: c.certificate}}
 		cluster := client("", secret)
 		cluster.Resources = c.apiResources
 		objects, err := withoutIssued(t.Context(), cluster, rendered(t))
@@ -106,7 +106,7 @@ func TestCertManagerSecretsAreNotForeign(t *testing.T) {
 // A removal identifies managed objects by their label.
 func TestCertManagerSecretsAreLabeled(t *testing.T) {
 	written := func(name, certificate string) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, Annotations: map[string]string{certManagerName: certificate}}}
+		return &corev1.Secret{Namespace: "vault", Name: name, Annotations: map[string]string{certManagerName: certificate}}
 	}
 	cluster := client("", written(tlsSecret, "vault-server"), written(authoritySecret, "web"))
 	if err := labelIssued(t.Context(), cluster, "vault"); err != nil {

@@ -30,7 +30,7 @@ func stored(name string, pair issuer.Keypair) *corev1.Secret {
 func installed(t *testing.T, secrets ...runtime.Object) (*target.Target, *fake.Clientset) {
 	t.Helper()
 	set := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{})
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Namespace: "vault", Labels: set.Spec.Template.Labels}}
+	pod := &corev1.Pod{Name: "vault-0", Namespace: "vault", Labels: set.Spec.Template.Labels}
 	c := client("", append(secrets, set, pod)...)
 	return &target.Target{Client: c, Namespace: "vault", StatefulSet: statefulSetName, Container: "vault", Selector: labels.SelectorFromSet(set.Spec.Selector.MatchLabels)}, c
 }

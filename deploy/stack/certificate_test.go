@@ -10,7 +10,6 @@ import (
 
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	ktesting "k8s.io/client-go/testing"
 
@@ -127,7 +126,7 @@ func TestDeletingTheSecretsReplacesTheRoot(t *testing.T) {
 	}
 	published := func(c certificates) runtime.Object {
 		return &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: caConfigMap, Namespace: "vault"}, Data: map[string]string{"ca.crt": string(c.trust)},
+			Name: caConfigMap, Namespace: "vault", Data: map[string]string{"ca.crt": string(c.trust)},
 		}
 	}
 	announced := deploy(published(first), stored(tlsSecret, first.server))
@@ -197,7 +196,7 @@ func TestInvalidCertificateIsReplacedImmediately(t *testing.T) {
 func TestCertificatesAreReadFromTheCluster(t *testing.T) {
 	first := deployed(t, leafLifetime, rootLifetime)
 	secret := func(name string, pair issuer.Keypair) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault"},
+		return &corev1.Secret{Name: name, Namespace: "vault",
 			Data: map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key, "ca.crt": pair.CA}}
 	}
 	stored := client("", secret(tlsSecret, first.server), secret(authoritySecret, first.authority))

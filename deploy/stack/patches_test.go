@@ -12,7 +12,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	clienttesting "k8s.io/client-go/testing"
@@ -177,7 +176,7 @@ func TestPreflightComparesAPatchedSizeWithThePVCs(t *testing.T) {
 	} {
 		objects := []runtime.Object{node(0), node(1), node(2)}
 		for i, size := range c.sizes {
-			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: fmt.Sprint("data-vault-", i)}}
+			claim := &corev1.PersistentVolumeClaim{Namespace: "vault", Name: fmt.Sprint("data-vault-", i)}
 			claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}
 			objects = append(objects, claim)
 		}

@@ -10,7 +10,6 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
@@ -22,15 +21,15 @@ import (
 
 func node(i int) *corev1.Node {
 	return &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("node-%d", i), Labels: map[string]string{"dedicated": "vault", zoneLabel: fmt.Sprintf("zone-%d", i)}},
-		Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
+		Name: fmt.Sprintf("node-%d", i), Labels: map[string]string{"dedicated": "vault", zoneLabel: fmt.Sprintf("zone-%d", i)},
+		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
 	}
 }
 
 // client returns a fake cluster that allows access to every resource except refused.
 func client(refused string, objects ...runtime.Object) *fake.Clientset {
-	standard := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "standard", Annotations: map[string]string{defaultClass: "true"}}}
-	google := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "premium-rwo"}}
+	standard := &storagev1.StorageClass{Name: "standard", Annotations: map[string]string{defaultClass: "true"}}
+	google := &storagev1.StorageClass{Name: "premium-rwo"}
 	c := fake.NewClientset(append(objects, standard, google)...)
 	c.PrependReactor("create", "selfsubjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		review := action.(clienttesting.CreateAction).GetObject().(*authorizationv1.SelfSubjectAccessReview)
@@ -41,14 +40,14 @@ func client(refused string, objects ...runtime.Object) *fake.Clientset {
 }
 
 func TestPreflight(t *testing.T) {
-	ours := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}}}
+	ours := &corev1.Namespace{Name: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}}
 	if err := preflight(t.Context(), client("", node(0), node(1), node(2), ours), testOptions()); err != nil {
 		t.Error(err)
 	}
 	cordoned, down := node(1), node(2)
 	cordoned.Spec.Unschedulable = true
 	down.Status.Conditions[0].Status = corev1.ConditionFalse
-	foreign := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault"}}
+	foreign := &corev1.Namespace{Name: "vault"}
 	for want, c := range map[string]*fake.Clientset{
 		"no node has the label dedicated=vault":                               client(""),
 		"kubectl label node NAME dedicated=vault":                             client(""),
@@ -138,7 +137,7 @@ func TestPreflightRejectsAnUpgradeInProgress(t *testing.T) {
 		"a normal rollout":           {ended: true, template: later, pods: [3]string{earlier, earlier, later}},
 		"taken over earlier":         {taken: true, template: later, pods: [3]string{earlier, earlier, later}},
 	} {
-		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
+		set := &appsv1.StatefulSet{Name: statefulSetName, Namespace: "vault"}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: c.template}}
 		if !c.ended {
 			set.Annotations = map[string]string{target.UpgradeNote: `{"type":"RollingUpdate"}`}
@@ -170,8 +169,8 @@ func TestPreflightReportsAllProblems(t *testing.T) {
 		n.Labels = map[string]string{"pool": "secrets", zoneLabel: fmt.Sprintf("zone-%d", i%2)}
 		nodes = append(nodes, n)
 	}
-	given := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault"}}
-	web := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "web", Namespace: "vault"}}
+	given := &corev1.Namespace{Name: "vault"}
+	web := &corev1.Pod{Name: "web", Namespace: "vault"}
 	objects, err := build(opts)
 	if err != nil {
 		t.Fatal(err)

@@ -54,8 +54,8 @@ func fullStore() store {
 
 func goodSet() *appsv1.StatefulSet {
 	return &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Name: "vault", Namespace: "vault", Generation: 1},
-		Status:     appsv1.StatefulSetStatus{ObservedGeneration: 1, UpdateRevision: "vault-1"},
+		Name: "vault", Namespace: "vault", Generation: 1,
+		Status: appsv1.StatefulSetStatus{ObservedGeneration: 1, UpdateRevision: "vault-1"},
 	}
 }
 
@@ -64,11 +64,11 @@ func goodPods() []*corev1.Pod {
 	var pods []*corev1.Pod
 	for i := range Pods {
 		pods = append(pods, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("vault-%d", i), Namespace: "vault", Labels: map[string]string{
+			Name: fmt.Sprintf("vault-%d", i), Namespace: "vault", Labels: map[string]string{
 				"app.kubernetes.io/name": "vault", "app.kubernetes.io/instance": "vault", "component": "server",
 				appsv1.ControllerRevisionHashLabelKey: "vault-1",
 				labelActive:                           fmt.Sprint(i == 1), labelSealed: "false", labelInitialized: "true",
-			}},
+			},
 			Spec: corev1.PodSpec{NodeName: fmt.Sprintf("node-%d", i)},
 			Status: corev1.PodStatus{
 				Phase:      corev1.PodRunning,
@@ -201,7 +201,7 @@ func TestDiagnosis(t *testing.T) {
 	}
 	pods[2].Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/5 nodes are available"}}
 	event := func(name, message string, at time.Time, kind string) *corev1.Event {
-		return &corev1.Event{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault"}, InvolvedObject: corev1.ObjectReference{Name: "vault-0"},
+		return &corev1.Event{Name: name, Namespace: "vault", InvolvedObject: corev1.ObjectReference{Name: "vault-0"},
 			Type: kind, Reason: "BackOff", Message: message, LastTimestamp: metav1.NewTime(at)}
 	}
 	now := time.Now()

@@ -216,12 +216,12 @@ func runtimeObjects(opts Options, f facts) (kube.Objects, error) {
 	}
 	typed := []any{
 		&corev1.ConfigMap{
-			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
+			APIVersion: "v1", Kind: "ConfigMap",
 			ObjectMeta: meta(custodyMap),
 			Data:       where,
 		},
 		&corev1.ConfigMap{
-			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
+			APIVersion: "v1", Kind: "ConfigMap",
 			ObjectMeta: meta(caConfigMap),
 			Data:       map[string]string{"ca.crt": string(f.tls.trust)},
 		},

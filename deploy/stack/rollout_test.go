@@ -33,7 +33,7 @@ type roll struct {
 
 func rolling(t *testing.T, changes kube.Changes, down ...string) *roll {
 	t.Helper()
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
+	set := &appsv1.StatefulSet{Name: statefulSetName, Namespace: "vault"}
 	set.Status.CurrentRevision, set.Status.UpdateRevision = "2", "2"
 	objects := []runtime.Object{set}
 	for _, name := range []string{"vault-0", "vault-1", "vault-2"} {
@@ -81,8 +81,8 @@ func (r *roll) deleted() string {
 }
 
 func vaultPod(name string, ready bool) *corev1.Pod {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault",
-		Labels: map[string]string{"app.kubernetes.io/name": "vault", "app.kubernetes.io/instance": "vault", "component": "server"}}}
+	pod := &corev1.Pod{Name: name, Namespace: "vault",
+		Labels: map[string]string{"app.kubernetes.io/name": "vault", "app.kubernetes.io/instance": "vault", "component": "server"}}
 	if name == "vault-2" {
 		pod.Labels[labelActive] = "true"
 	}
@@ -230,7 +230,7 @@ func TestHaltStopsADeploymentButNotARepair(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := rolling(t, newImage, c.down...)
-			halt := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vaultproof-halt"}}
+			halt := &corev1.ConfigMap{Namespace: "vault", Name: "vaultproof-halt"}
 			if err := r.Tracker().Add(halt); err != nil {
 				t.Fatal(err)
 			}

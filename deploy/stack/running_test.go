@@ -29,7 +29,7 @@ func TestARunningVaultKeepsItsVersion(t *testing.T) {
 		"the manifests' image": {defaultImage, "99.0.1", defaultImage},
 	} {
 		objects := rendered(t)
-		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
+		set := &appsv1.StatefulSet{Name: statefulSetName, Namespace: "vault"}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: c.image}}
 		pod := vaultPod("vault-0", true)
 		pod.Labels[labelVersion], pod.Spec = c.running, set.Spec.Template.Spec
@@ -48,7 +48,7 @@ func TestARunningVaultKeepsItsVersion(t *testing.T) {
 	for _, object := range pinned {
 		replaceImage(object.Object, defaultImage, defaultImage+digest)
 	}
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
+	set := &appsv1.StatefulSet{Name: statefulSetName, Namespace: "vault"}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: "hashicorp/vault:99.0.1"}}
 	pod := vaultPod("vault-0", true)
 	pod.Labels[labelVersion], pod.Spec = "99.0.1", set.Spec.Template.Spec
@@ -78,9 +78,9 @@ func TestPodsWithoutAVersionCauseNoDowngrade(t *testing.T) {
 		"the generation is not observed": {status: appsv1.StatefulSetStatus{CurrentRevision: "a", UpdateRevision: "a", ObservedGeneration: 1}, generation: 2},
 		"the StatefulSet was recreated":  {status: appsv1.StatefulSetStatus{CurrentRevision: "b", UpdateRevision: "b"}, earlier: "hashicorp/vault:1.20.4"},
 	} {
-		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault", Generation: c.generation}, Status: c.status}
+		set := &appsv1.StatefulSet{Name: statefulSetName, Namespace: "vault", Generation: c.generation, Status: c.status}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: upgraded}}
-		volume := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-vault-0", Namespace: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}}}
+		volume := &corev1.PersistentVolumeClaim{Name: "data-vault-0", Namespace: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}}
 		pod := vaultPod("vault-0", false)
 		delete(pod.Labels, labelVersion)
 		pod.Spec = set.Spec.Template.Spec
@@ -114,7 +114,7 @@ func TestExistingDataKeepsItsImage(t *testing.T) {
 		"older":    {"hashicorp/vault:1.20.4", "1.20.4", true},
 		"unknown":  {"own/vault:stable", "", false},
 	} {
-		volume := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-vault-0", Namespace: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}}}
+		volume := &corev1.PersistentVolumeClaim{Name: "data-vault-0", Namespace: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}}
 		pod := vaultPod("vault-0", true)
 		pod.Labels[labelVersion], pod.Spec.Containers = c.running, []corev1.Container{{Name: "vault", Image: c.image}}
 		cluster := client("", volume, pod)
@@ -149,7 +149,7 @@ func TestExistingDataKeepsItsImage(t *testing.T) {
 func TestSidecarOfEarlierReleaseIsReplaced(t *testing.T) {
 	const earlier = sidecarImage + ":v0.1.0"
 	for _, running := range []string{"1.21.1", "99.0.1"} {
-		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
+		set := &appsv1.StatefulSet{Name: statefulSetName, Namespace: "vault"}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: "hashicorp/vault:" + running}, {Name: "bootstrap", Image: earlier}}
 		pod := vaultPod("vault-0", true)
 		pod.Labels[labelVersion], pod.Spec = running, set.Spec.Template.Spec

@@ -9,7 +9,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
@@ -29,9 +28,8 @@ func withNodes(objects ...runtime.Object) *fake.Clientset {
 }
 
 func managedClaim(name string, annotations map[string]string) *corev1.PersistentVolumeClaim {
-	return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
-		Name: name, Namespace: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}, Annotations: annotations,
-	}}
+	return &corev1.PersistentVolumeClaim{
+		Name: name, Namespace: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}, Annotations: annotations}
 }
 
 func TestDeployStartsNoOtherVersionOnExistingData(t *testing.T) {
@@ -44,8 +42,8 @@ func TestDeployStartsNoOtherVersionOnExistingData(t *testing.T) {
 	const enterprise = "hashicorp/vault-enterprise:2.0.4-ent"
 	licensed := []runtime.Object{managedClaim("data-vault-0", map[string]string{lastImage: enterprise, lastVersion: "2.0.4"})}
 	onlySnapshots := []runtime.Object{&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyMap},
-		Data:       map[string]string{"project": "test-project", "prefix": "vault", ClusterField: "0a1b2c3d"},
+		Namespace: "vault", Name: custodyMap,
+		Data: map[string]string{"project": "test-project", "prefix": "vault", ClusterField: "0a1b2c3d"},
 	}}
 	for name, c := range map[string]struct {
 		cluster        []runtime.Object
@@ -146,7 +144,7 @@ func TestSnapshotClaims(t *testing.T) {
 		"file:///vault/data/bootstrap/s": {"data-vault-0", "snapshots-vault-0"},
 	} {
 		settings := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyMap}, Data: map[string]string{snapshotsField: location},
+			Namespace: "vault", Name: custodyMap, Data: map[string]string{snapshotsField: location},
 		}
 		cluster := client("", settings, managedClaim("data-vault-0", nil), managedClaim("snapshots-vault-0", nil))
 		NewWithT(t).Expect(SnapshotClaims(t.Context(), cluster, "vault")).To(ConsistOf(want), location)
@@ -156,8 +154,8 @@ func TestSnapshotClaims(t *testing.T) {
 // A deployment that omits the prefix would leave every restarted pod sealed.
 func TestDeployKeepsTheLocationOfTheKeys(t *testing.T) {
 	settings := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyMap},
-		Data:       map[string]string{"project": "p", "prefix": "production"},
+		Namespace: "vault", Name: custodyMap,
+		Data: map[string]string{"project": "p", "prefix": "production"},
 	}
 	withData := []runtime.Object{settings, managedClaim("data-vault-0", nil)}
 	for name, c := range map[string]struct {
@@ -185,7 +183,7 @@ func TestDeployKeepsTheLocationOfTheKeys(t *testing.T) {
 func TestOnlyAConfirmationEndsTheIsolationOfACopy(t *testing.T) {
 	deployed := func(isCopy string) []runtime.Object {
 		return []runtime.Object{managedClaim("data-vault-0", nil), &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyMap}, Data: map[string]string{copyField: isCopy},
+			Namespace: "vault", Name: custodyMap, Data: map[string]string{copyField: isCopy},
 		}}
 	}
 	for name, c := range map[string]struct {

@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -70,13 +69,12 @@ func TestCloudKMSAtAnotherEndpoint(t *testing.T) {
 func TestSealOfExistingData(t *testing.T) {
 	kms := CloudKMS(testKey)
 	claim := func(seal Seal) runtime.Object {
-		return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+		return &corev1.PersistentVolumeClaim{
 			Name: "data-vault-0", Namespace: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy},
-			Annotations: map[string]string{sealAnnotation: string(seal)},
-		}}
+			Annotations: map[string]string{sealAnnotation: string(seal)}}
 	}
 	settings := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: custodyMap, Namespace: "vault"}, Data: map[string]string{SealField: string(kms)},
+		Name: custodyMap, Namespace: "vault", Data: map[string]string{SealField: string(kms)},
 	}
 	for name, c := range map[string]struct {
 		cluster         []runtime.Object

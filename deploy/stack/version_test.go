@@ -7,7 +7,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/vaultproof/vaultproof/deploy"
@@ -15,7 +14,7 @@ import (
 
 // existing returns a StatefulSet with the given image and one pod that runs the given version.
 func existing(template, running string) []runtime.Object {
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
+	set := &appsv1.StatefulSet{Name: statefulSetName, Namespace: "vault"}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: template}}
 	pod := vaultPod("vault-0", true)
 	pod.Labels[labelVersion], pod.Spec.Containers = running, []corev1.Container{{Name: "vault", Image: "hashicorp/vault:" + running}}
@@ -24,7 +23,7 @@ func existing(template, running string) []runtime.Object {
 
 // loaded returns a kind node that has these versions of Vault.
 func loaded(versions ...string) []runtime.Object {
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "kind", Annotations: map[string]string{}}}
+	node := &corev1.Node{Name: "kind", Annotations: map[string]string{}}
 	for _, v := range versions {
 		node.Annotations[deploy.VaultBuildAnnotation+v] = "official image"
 	}

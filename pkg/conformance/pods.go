@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -41,7 +40,7 @@ func listNonEmpty[T any](ctx context.Context, r *Case, list func(context.Context
 func (r *Case) HelperPods(ctx context.Context, namespace, purpose string) (probe.Pods, error) {
 	placement, err := r.Target.HelperPlacement(ctx)
 	return probe.Pods{
-		Helpers: kube.Helpers{Client: r.Target.Client, Namespace: namespace, Purpose: purpose, Placement: placement}, Config: r.Target.Config,
+		Client: r.Target.Client, Namespace: namespace, Purpose: purpose, Placement: placement, Config: r.Target.Config,
 	}, err
 }
 

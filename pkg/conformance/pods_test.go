@@ -6,7 +6,6 @@ import (
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
@@ -36,7 +35,7 @@ func TestMissingPodsFailAndListErrorsAreInconclusive(t *testing.T) {
 		return true, nil, errors.New("the server is shutting down")
 	})
 	verdicts(report.Inconclusive)
-	r.Target.Client = fake.NewClientset(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0", Labels: map[string]string{"app": "vault"}}})
+	r.Target.Client = fake.NewClientset(&corev1.Pod{Namespace: "vault", Name: "vault-0", Labels: map[string]string{"app": "vault"}})
 	if pods, err := r.Pods(t.Context()); err != nil || len(pods) != 1 || pods[0].Name != "vault-0" {
 		t.Errorf("%d pods (%v), want vault-0", len(pods), err)
 	}

@@ -16,7 +16,7 @@ func (r *Case) Warn(format string, args ...any) { r.WarnAbout("", format, args..
 // WarnAbout is like Warn for one object, such as "Secret vault/keys". lint reports the warning at that object.
 func (r *Case) WarnAbout(object, format string, args ...any) {
 	advice := &report.Advice{Rank: int(r.Check.Remediation.Risk)}
-	r.warn(warning{Warning: report.Warning{Text: fmt.Sprintf(format, args...), Advice: advice}, object: object})
+	r.warn(warning{Text: fmt.Sprintf(format, args...), Advice: advice, object: object})
 }
 
 // WarnOf is like Warn for a risk with its own rank, headline or fix. Risk and Fix default to those of the check's
@@ -33,7 +33,7 @@ func (r *Case) WarnOf(cause Cause, format string, args ...any) {
 // NotTested records a warning that is no risk, but states what the run could not evaluate although no request failed.
 // For a failed request, use [Case.Unchecked].
 func (r *Case) NotTested(format string, args ...any) {
-	r.warn(warning{Warning: report.Warning{Text: fmt.Sprintf(format, args...), NotTested: true}})
+	r.warn(warning{Text: fmt.Sprintf(format, args...), NotTested: true})
 }
 
 // warning is a warning with the details that the report does not store.

@@ -30,7 +30,7 @@ func TestReplacementRunning(t *testing.T) {
 		"a clock behind ours":  {"new", running(at.Add(-3 * time.Second)), true},
 		"ended before it runs": {"new", corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}, false},
 	} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}
+		pod := &corev1.Pod{Name: "vault-0"}
 		pod.UID = "new"
 		if c.uid == "old" {
 			pod.UID = "old"
@@ -49,9 +49,9 @@ func TestAllPodsDelete(t *testing.T) { synctest.Test(t, testAllPodsDelete) }
 
 func testAllPodsDelete(t *testing.T) {
 	client := fake.NewClientset(
-		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Namespace: "vault", UID: "a"}},
-		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-1", Namespace: "vault", UID: "b"}},
-		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "other", Namespace: "vault"}},
+		&corev1.Pod{Name: "vault-0", Namespace: "vault", UID: "a"},
+		&corev1.Pod{Name: "vault-1", Namespace: "vault", UID: "b"},
+		&corev1.Pod{Name: "other", Namespace: "vault"},
 	)
 	env := &Env{Client: client, Namespace: "vault", Container: "vault", commands: execForbidden}
 	injected, err := (&AllPodsDelete{Env: env, Pods: []string{"vault-0", "vault-1"}}).Inject(t.Context())
@@ -89,7 +89,7 @@ func testAllPodsDeleteFindsTheReplacementOfADeploymentsPod(t *testing.T) {
 	yes := true
 	pod := func(name string) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault", UID: types.UID(name), OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", UID: "set", Controller: &yes}}},
+			Name: name, Namespace: "vault", UID: types.UID(name), OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", UID: "set", Controller: &yes}},
 			Status: corev1.PodStatus{Phase: corev1.PodRunning, ContainerStatuses: []corev1.ContainerStatus{
 				{Name: "vault", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
 			}},

@@ -38,7 +38,7 @@ func markedCluster(t *testing.T) *fake.Clientset {
 	t.Helper()
 	whole, cut := []rbacv1.PolicyRule{rule("get", "patch")}, []rbacv1.PolicyRule{rule("get")}
 	ours := &corev1.Node{ObjectMeta: marked("ours", cordonAnnotation, runAnnotation("r1")), Spec: corev1.NodeSpec{Unschedulable: true}}
-	theirs := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}, Spec: corev1.NodeSpec{Unschedulable: true}}
+	theirs := &corev1.Node{Name: "theirs", Spec: corev1.NodeSpec{Unschedulable: true}}
 	ours.Namespace = ""
 	return fake.NewClientset(ours, theirs,
 		&corev1.Pod{ObjectMeta: marked("vault-0", HoldAnnotation, runAnnotation("r1"))},

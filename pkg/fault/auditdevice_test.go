@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
@@ -19,7 +18,7 @@ import (
 )
 
 func vaultNamespace(uid types.UID) *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault", UID: uid}}
+	return &corev1.Namespace{Name: "vault", UID: uid}
 }
 
 func TestTheJournalCanEnableAnAuditDeviceAgain(t *testing.T) {

@@ -5,15 +5,14 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
 func TestClusterID(t *testing.T) {
 	client := fake.NewClientset(
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default", UID: "another"}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "a"}},
+		&corev1.Namespace{Name: "default", UID: "another"},
+		&corev1.Namespace{Name: "kube-system", UID: "a"},
 	)
 	if id, err := ClusterID(t.Context(), client); id != "a" || err != nil {
 		t.Errorf("the cluster is %q (%v), want a", id, err)

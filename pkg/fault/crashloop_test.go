@@ -46,9 +46,9 @@ func TestCrashLooped(t *testing.T) {
 // daemonAt is a ready pod of Chaos Mesh's daemon.
 func daemonAt(node string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "chaos-mesh", Name: "daemon-" + node, Labels: map[string]string{"app.kubernetes.io/component": "chaos-daemon"}},
-		Spec:       corev1.PodSpec{NodeName: node},
-		Status:     corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
+		Namespace: "chaos-mesh", Name: "daemon-" + node, Labels: map[string]string{"app.kubernetes.io/component": "chaos-daemon"},
+		Spec:   corev1.PodSpec{NodeName: node},
+		Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
 	}
 }
 

@@ -52,7 +52,7 @@ func TestTheWorkloadShowsTheOnlyPod(t *testing.T) {
 		s.pod.OwnerReferences = []metav1.OwnerReference{{Kind: "StatefulSet", Name: "vault", Controller: new(true)}}
 		env := s.env()
 		env.Target = vault
-		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "vault"}, Spec: appsv1.StatefulSetSpec{Replicas: new(int32(1))}}
+		set := &appsv1.StatefulSet{Name: "vault", Spec: appsv1.StatefulSetSpec{Replicas: new(int32(1))}}
 		_, err := env.Client.AppsV1().StatefulSets("vault").Create(t.Context(), set, metav1.CreateOptions{})
 		g.Expect(err).NotTo(HaveOccurred())
 

@@ -32,7 +32,7 @@ type situation struct {
 func (s *situation) env() *Env {
 	client := fake.NewClientset(&s.pod, &s.claim)
 	if s.halted {
-		_ = client.Tracker().Add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vaultproof-halt"}})
+		_ = client.Tracker().Add(&corev1.ConfigMap{Namespace: "vault", Name: "vaultproof-halt"})
 	}
 	client.PrependReactor("get", s.denied, func(action k8stesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(action.GetResource().GroupResource(), "", errors.New("denied"))
@@ -47,9 +47,8 @@ func healthySituation() *situation {
 	s := &situation{}
 	s.pod.Namespace, s.pod.Name, s.pod.UID, s.pod.Status.Phase = "vault", "vault-0", "first", corev1.PodRunning
 	s.pod.Spec.Containers = []corev1.Container{{Name: "vault", Image: "hashicorp/vault:2.0.1"}}
-	s.pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{
-		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-vault-0"},
-	}}}
+	s.pod.Spec.Volumes = []corev1.Volume{{
+		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-vault-0"}}}
 	s.claim.Namespace, s.claim.Name = "vault", "data-vault-0"
 	return s
 }
@@ -100,12 +99,12 @@ func TestDecideKeepsAPodWithItsHostPath(t *testing.T) {
 	s.pod.Spec.NodeName, s.pod.Spec.Volumes[0].Name, s.claim.Spec.VolumeName = "first", "data", "directory"
 	s.pod.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/vault/data"}}
 	env := s.env()
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "directory"}}
+	volume := &corev1.PersistentVolume{Name: "directory"}
 	volume.Spec.HostPath = &corev1.HostPathVolumeSource{Path: "/srv/vault"}
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
+	set := &appsv1.StatefulSet{Namespace: "vault", Name: "vault"}
 	set.Spec.Template.Spec = corev1.PodSpec{Containers: s.pod.Spec.Containers, Volumes: s.pod.Spec.Volumes}
-	for _, object := range []runtime.Object{volume, set, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "first"}},
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "second"}}} {
+	for _, object := range []runtime.Object{volume, set, &corev1.Node{Name: "first"},
+		&corev1.Node{Name: "second"}} {
 		g.Expect(env.Client.(*fake.Clientset).Tracker().Add(object)).To(Succeed())
 	}
 	_, err := env.Decide(t.Context(), Disruption{Pods: []corev1.Pod{s.pod}})

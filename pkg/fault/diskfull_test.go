@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
@@ -72,7 +71,7 @@ func TestDiskFullExcludesOtherContainers(t *testing.T) {
 		return corev1.ContainerStatus{Name: name, ContainerID: id}
 	}
 	p := nodeContainer{env: &Env{Container: "vault"}, pod: &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{UID: "12-34"},
+		UID: "12-34",
 		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
 			status("bootstrap", "containerd://abc"), status("vault", "containerd://def"), status("starting", ""),
 		}},

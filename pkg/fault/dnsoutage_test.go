@@ -13,7 +13,6 @@ import (
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -22,17 +21,17 @@ import (
 func TestDNSAddresses(t *testing.T) {
 	labels := map[string]string{"k8s-app": "kube-dns"}
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: dnsNamespace, Name: "kube-dns", Labels: labels},
-		Spec:       corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.10"}},
+		Namespace: dnsNamespace, Name: "kube-dns", Labels: labels,
+		Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.10"}},
 	}
 	headless := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: dnsNamespace, Name: "dns-metrics", Labels: labels},
-		Spec:       corev1.ServiceSpec{ClusterIPs: []string{corev1.ClusterIPNone}},
+		Namespace: dnsNamespace, Name: "dns-metrics", Labels: labels,
+		Spec: corev1.ServiceSpec{ClusterIPs: []string{corev1.ClusterIPNone}},
 	}
 	slice := func(service, address string) *discoveryv1.EndpointSlice {
 		return &discoveryv1.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Namespace: dnsNamespace, Name: service, Labels: map[string]string{discoveryv1.LabelServiceName: service}},
-			Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{address}}},
+			Namespace: dnsNamespace, Name: service, Labels: map[string]string{discoveryv1.LabelServiceName: service},
+			Endpoints: []discoveryv1.Endpoint{{Addresses: []string{address}}},
 		}
 	}
 	client := fake.NewClientset(service, headless, slice("kube-dns", "10.244.0.2"), slice("something-else", "10.244.0.9"))
@@ -55,8 +54,8 @@ func TestDNSOutageRequiresPods(t *testing.T) {
 func TestDNSOutageIsWitnessedByALookup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		service := &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: dnsNamespace, Name: "kube-dns", Labels: map[string]string{"k8s-app": "kube-dns"}},
-			Spec:       corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.10"}},
+			Namespace: dnsNamespace, Name: "kube-dns", Labels: map[string]string{"k8s-app": "kube-dns"},
+			Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.10"}},
 		}
 		var dropped atomic.Int64
 		dropped.Store(7)

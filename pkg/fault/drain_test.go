@@ -59,7 +59,7 @@ func evictingCluster(t *testing.T, refusals int, objects ...runtime.Object) *fak
 	return client
 }
 
-func nodeN() *corev1.Node { return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}} }
+func nodeN() *corev1.Node { return &corev1.Node{Name: "n"} }
 
 func readNode(t *testing.T, client *fake.Clientset) *corev1.Node {
 	t.Helper()
@@ -177,8 +177,8 @@ func TestADrainThatIsRefusedHasNoWitness(t *testing.T) {
 func TestEmptied(t *testing.T) {
 	cordoned := nodeN()
 	cordoned.Spec.Unschedulable = true
-	old := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", UID: "a"}}
-	successor := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", UID: "b"}}
+	old := corev1.Pod{Name: "vault-0", UID: "a"}
+	successor := corev1.Pod{Name: "vault-0", UID: "b"}
 	for name, c := range map[string]struct {
 		node *corev1.Node
 		now  []corev1.Pod

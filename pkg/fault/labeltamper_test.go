@@ -85,7 +85,7 @@ func TestLabelTamperIsSeenOnAPodThatHasLongBeenUnchanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	client.PrependReactor("list", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
-		return true, &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: now}, Items: []corev1.Pod{*standby}}, nil
+		return true, &corev1.PodList{ResourceVersion: now, Items: []corev1.Pod{*standby}}, nil
 	})
 	client.PrependWatchReactor("pods", func(action k8stesting.Action) (bool, watch.Interface, error) {
 		w := watch.NewFakeWithOptions(watch.FakeOptions{ChannelSize: 1})

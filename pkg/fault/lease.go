@@ -85,8 +85,8 @@ func (e *Env) createClaim(ctx context.Context) (*coordinationv1.Lease, error) {
 	now := metav1.NowMicro()
 	seconds := int32(claimTTL / time.Second)
 	return e.Client.CoordinationV1().Leases(e.Namespace).Create(ctx, &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Name: claimName, Namespace: e.Namespace, Labels: e.labels()},
-		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, AcquireTime: &now, RenewTime: &now},
+		Name: claimName, Namespace: e.Namespace, Labels: e.labels(),
+		Spec: coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, AcquireTime: &now, RenewTime: &now},
 	}, metav1.CreateOptions{})
 }
 

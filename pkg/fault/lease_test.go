@@ -152,7 +152,7 @@ func leftoversOf(t *testing.T, run string) ([]runtime.Object, *v1alpha1.PodChaos
 		node, role,
 		&corev1.Pod{ObjectMeta: marked("held-"+run, HoldAnnotation, runAnnotation(run))},
 		&corev1.Pod{ObjectMeta: labelled("pod-"+run, labels)},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "namespace-" + run, Labels: labels}},
+		&corev1.Namespace{Name: "namespace-" + run, Labels: labels},
 	}, &v1alpha1.PodChaos{ObjectMeta: labelled("chaos-"+run, labels)}
 }
 
@@ -191,7 +191,7 @@ func TestRecoverSkipsLiveRuns(t *testing.T) {
 func TestNamespacesOfDeadRunsAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		made := func(name string, labels map[string]string) *corev1.Namespace {
-			return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
+			return &corev1.Namespace{Name: name, Labels: labels}
 		}
 		of := func(run string) map[string]string { return runOn(nil, run).labels() }
 		client := fake.NewClientset(made("try-alive", of("alive")), made("try-killed", of("killed")), made("try-early", of("early")),

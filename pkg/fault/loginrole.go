@@ -108,7 +108,7 @@ var loginAccountMarks = kube.Marks{Labels: map[string]string{managedBy: managedB
 func (e *Env) createLoginAccount(ctx context.Context) error {
 	accounts := e.Client.CoreV1().ServiceAccounts(e.Namespace)
 	account, err := accounts.Create(ctx, &corev1.ServiceAccount{
-		ObjectMeta: metav1.ObjectMeta{Name: LoginAccount, Labels: e.labels()}, AutomountServiceAccountToken: new(false),
+		Name: LoginAccount, Labels: e.labels(), AutomountServiceAccountToken: new(false),
 	}, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		account, err = accounts.Get(ctx, LoginAccount, metav1.GetOptions{})

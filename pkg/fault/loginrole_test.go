@@ -81,7 +81,7 @@ func TestRecoveryOfALoginRoleIsPostponed(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := leftBy(t, Ref{Kind: kindLoginRole, Namespace: "vault", Name: LoginAccount + "-1", Detail: string(detail)})
-	client := fake.NewClientset(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault"}}, &corev1.ServiceAccount{ObjectMeta: labelled(LoginAccount, ofARun)})
+	client := fake.NewClientset(&corev1.Namespace{Name: "vault"}, &corev1.ServiceAccount{ObjectMeta: labelled(LoginAccount, ofARun)})
 	r := &recovery{config: &rest.Config{}, client: client, chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()}
 	if _, err := r.all(t.Context(), dir); err != nil {
 		t.Fatal(err)

@@ -33,8 +33,8 @@ func TestRecoverKeepsWhatAnOperatorCopiedOrAdded(t *testing.T) {
 		podOf("ReplicaSet", "shop"),
 		&batchv1.Job{ObjectMeta: copied("theirs")}, podOf("Job", "theirs"),
 		&batchv1.Job{ObjectMeta: labelled("probers", ofARun)}, podOf("Job", "probers"),
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "capture", Labels: ofARun}},
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "capture", Name: "notes", ManagedFields: kubectlManager}},
+		&corev1.Namespace{Name: "capture", Labels: ofARun},
+		&corev1.Secret{Namespace: "capture", Name: "notes", ManagedFields: kubectlManager},
 	)
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	done, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), t.TempDir())
@@ -51,7 +51,7 @@ func TestAKeptRehearsalNamespaceLosesItsJobs(t *testing.T) {
 	g := NewWithT(t)
 	labels := map[string]string{managedBy: managedByValue, runLabel: "r1", RehearsalLabel: "keeper"}
 	client := fake.NewSimpleClientset(
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault", Labels: labels}},
+		&corev1.Namespace{Name: "vault", Labels: labels},
 		&batchv1.Job{ObjectMeta: labelled("keeper", labels)},
 		&batchv1.Job{ObjectMeta: labelled("theirs", map[string]string{RehearsalLabel: RehearsalCopy})},
 		&corev1.PersistentVolumeClaim{ObjectMeta: labelled("theirs", nil)},

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -20,8 +19,8 @@ import (
 // runningVault returns a pod on node n with a running Vault container.
 func runningVault(name string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, UID: "12-34"},
-		Spec:       corev1.PodSpec{NodeName: "n"},
+		Namespace: "vault", Name: name, UID: "12-34",
+		Spec: corev1.PodSpec{NodeName: "n"},
 		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
 			Name: "vault", ContainerID: "containerd://abc", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
 		}}},

@@ -59,8 +59,8 @@ func testPowerOffHasNoWitnessWhileTheLeaseIsRenewed(t *testing.T) {
 	life := int32(1)
 	now := metav1.NowMicro()
 	lease := &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: leaseNamespace, Name: "n"},
-		Spec:       coordinationv1.LeaseSpec{LeaseDurationSeconds: &life, RenewTime: &now},
+		Namespace: leaseNamespace, Name: "n",
+		Spec: coordinationv1.LeaseSpec{LeaseDurationSeconds: &life, RenewTime: &now},
 	}
 	power := &plug{off: map[string]bool{}}
 	env := &Env{Client: fake.NewClientset(lease), Namespace: "vault"}
@@ -96,12 +96,12 @@ func (p *halfPlug) Off(ctx context.Context, node string) error {
 }
 
 func TestAPowerOffThatFailsLeavesNoNodeOff(t *testing.T) {
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: leaseNamespace, Name: "n"}}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: corev1.NodeStatus{
+	lease := &coordinationv1.Lease{Namespace: leaseNamespace, Name: "n"}
+	node := &corev1.Node{Name: "n", Status: corev1.NodeStatus{
 		Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 	}}
 	for _, late := range []bool{false, true} {
-		power := &halfPlug{plug: plug{off: map[string]bool{}, cut: map[string]bool{}}, late: late}
+		power := &halfPlug{off: map[string]bool{}, cut: map[string]bool{}, late: late}
 		env := aCluster(t, nil)
 		env.Client = fake.NewClientset(lease, node) // nothing runs there
 		_, err := (&PowerOff{Env: env, Power: power, Node: "n"}).Inject(t.Context())
@@ -131,12 +131,12 @@ func TestPowerOffIsRefusedBeforeItStarts(t *testing.T) {
 func TestRestarted(t *testing.T) {
 	off := time.Date(2026, 5, 1, 12, 0, 0, 500e6, time.UTC)
 	pod := func(namespace, name string, started time.Time) corev1.Pod {
-		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		p := corev1.Pod{Namespace: namespace, Name: name}
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "c", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(started)}}}}
 		return p
 	}
 	old, fresh := off.Add(-time.Hour), off.Add(10*time.Second)
-	stopped := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "stopped"}}
+	stopped := corev1.Pod{Namespace: "kube-system", Name: "stopped"}
 	stopped.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "c"}}
 	done := pod("kube-system", "job", old)
 	done.Status.Phase = corev1.PodSucceeded

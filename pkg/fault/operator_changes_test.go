@@ -177,7 +177,7 @@ func TestRecoverKeepsALabelThatVaultHasSetSince(t *testing.T) {
 }
 
 func TestRecoverKeepsANodeThatWasPoweredOffAgain(t *testing.T) {
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: leaseNamespace, Name: "n"}}
+	lease := &coordinationv1.Lease{Namespace: leaseNamespace, Name: "n"}
 	lease.Spec.RenewTime = new(metav1.NowMicro())
 	client, power := fake.NewClientset(lease), &plug{off: map[string]bool{}}
 	env, dir := killedRun(t, client)

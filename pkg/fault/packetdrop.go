@@ -89,8 +89,8 @@ func (f *PacketDrop) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	comment := "vaultproof-" + f.Kind() + "-" + f.Env.RunID
-	change := nodeAction{ref: Ref{Kind: kindDropRule}, release: deleteRuleScript}
-	change.Args = append(strings.Fields("! -i lo "+match), "-m", "comment", "--comment", comment, "-j", "DROP")
+	change := nodeAction{ref: Ref{Kind: kindDropRule}, release: deleteRuleScript,
+		Args: append(strings.Fields("! -i lo "+match), "-m", "comment", "--comment", comment, "-j", "DROP")}
 	_, err = f.Env.onNode(ctx, where.node, tryRuleScript, change.Args...)
 	if err != nil {
 		return nil, fmt.Errorf("%w: iptables on node %s rejects the rule for %s: %w", ErrUnavailable, where.node, f.Kind(), err)

@@ -48,7 +48,7 @@ func changes(client *fake.Clientset) (all []k8stesting.Action) {
 // withPendingImage returns a cluster that accepts dry runs of new pods, and refuses the first evictions.
 func withPendingImage(t *testing.T, running, next string, refusals int) (*Env, *fake.Clientset) {
 	pod, set := podAndTemplate(running, next)
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: leaseNamespace, Name: "n"}}
+	lease := &coordinationv1.Lease{Namespace: leaseNamespace, Name: "n"}
 	daemon := daemonAt("n")
 	daemon.Spec.HostPID, daemon.Spec.Containers = true, []corev1.Container{{Name: "daemon"}}
 	client := evictingCluster(t, refusals, pod, set, nodeN(), lease, daemon)

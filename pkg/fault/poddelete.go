@@ -94,7 +94,7 @@ func (d *podDeleted) Witness(ctx context.Context) (Witness, error) {
 	return witnessPoll{}.await(ctx, func(ctx context.Context) (string, bool, error) {
 		pod, err := d.fault.Env.Client.CoreV1().Pods(d.fault.Env.Namespace).Get(ctx, d.fault.Pod, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: d.fault.Pod}} // not recreated yet
+			pod = &corev1.Pod{Name: d.fault.Pod} // not recreated yet
 		} else if err != nil {
 			return "", false, err
 		}

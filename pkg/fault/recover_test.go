@@ -70,10 +70,10 @@ func TestRecoverRemovesOnlyObjectsOfRuns(t *testing.T) {
 	client := fake.NewClientset(
 		&corev1.Pod{ObjectMeta: labelled("twin", ofARun)},
 		&corev1.Pod{ObjectMeta: labelled("vault-0", ours)},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "probes", Labels: ofARun}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-capture-r1", Labels: ofARun}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-capture-of-a-user"}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault", Labels: ours}},
+		&corev1.Namespace{Name: "probes", Labels: ofARun},
+		&corev1.Namespace{Name: "vaultproof-capture-r1", Labels: ofARun},
+		&corev1.Namespace{Name: "vaultproof-capture-of-a-user"},
+		&corev1.Namespace{Name: "vault", Labels: ours},
 	)
 	done, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), dir)
 	if err != nil || len(done.Kept) != 2 {
@@ -122,8 +122,8 @@ func TestRequiredPodIsNotDeleted(t *testing.T) {
 func TestForbiddenDeletionDoesNotFailRecovery(t *testing.T) {
 	ofARun := map[string]string{managedBy: managedByValue, runLabel: "r1"}
 	client := fake.NewClientset(
-		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "guest", Labels: ofARun}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "probes", Labels: ofARun}},
+		&corev1.Pod{Namespace: "default", Name: "guest", Labels: ofARun},
+		&corev1.Namespace{Name: "probes", Labels: ofARun},
 	)
 	client.PrependReactor("delete", "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(a.GetResource().GroupResource(), "", nil)
@@ -266,7 +266,7 @@ func testPodDeleteHasItsWitness(t *testing.T) {
 // A process that hangs on SIGTERM uses its entire grace period, and the fault still counts.
 func TestPodDeleteWaitsForTheGracePeriod(t *testing.T) {
 	grace := int64(45)
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Namespace: "vault", UID: "old"}}
+	pod := &corev1.Pod{Name: "vault-0", Namespace: "vault", UID: "old"}
 	for want, seconds := range map[time.Duration]*int64{75 * time.Second: &grace, 60 * time.Second: nil} {
 		pod.Spec.TerminationGracePeriodSeconds = seconds
 		env := &Env{Client: fake.NewClientset(pod.DeepCopy()), Namespace: "vault"}

@@ -44,7 +44,7 @@ func cutOffPod(waits string) (*v1alpha1.NetworkChaos, *corev1.Pod) {
 // claimedPod returns a StatefulSet pod with a PVC.
 func claimedPod(name string) *corev1.Pod {
 	pod := ownedPod(name, "StatefulSet")
-	pod.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}}}}
+	pod.Spec.Volumes = []corev1.Volume{{Name: "data", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}}}
 	return pod
 }
 

@@ -19,7 +19,7 @@ import (
 
 func heldEnv(t *testing.T, annotations map[string]string) (*Env, func() (string, bool), func() []Entry) {
 	t.Helper()
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Namespace: "vault", Annotations: annotations}}
+	pod := &corev1.Pod{Name: "vault-0", Namespace: "vault", Annotations: annotations}
 	journal, open := journalled(t)
 	env := &Env{Client: fake.NewClientset(pod), Namespace: "vault", Container: "vault", RunID: "r1", Journal: journal}
 	return env, func() (string, bool) {

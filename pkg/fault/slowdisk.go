@@ -137,8 +137,8 @@ func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {
 	if limitFile == "io.max" {
 		limit = max(limit, lowestLimitV2)
 	}
-	throttle := nodeAction{ref: Ref{Kind: kindThrottledDisk}, release: unthrottleScript}
-	throttle.Args = []string{device, strconv.Itoa(limit)}
+	throttle := nodeAction{ref: Ref{Kind: kindThrottledDisk}, release: unthrottleScript,
+		Args: []string{device, strconv.Itoa(limit)}}
 	action, err := where.startLimit(ctx, throttle, throttleScript, f.Duration)
 	if err != nil {
 		return nil, fmt.Errorf("throttling the disk of pod %s: %w", f.Pod, err)

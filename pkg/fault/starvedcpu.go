@@ -71,8 +71,8 @@ func (f *StarvedCPU) Inject(ctx context.Context) (Injected, error) {
 	if quota == starvedQuota {
 		return nil, fmt.Errorf("%w: pod %s already has the smallest CPU quota", ErrUnavailable, f.Pod)
 	}
-	starve := nodeAction{ref: Ref{Kind: kindCPUQuota}, release: restoreQuotaScript}
-	starve.Args = []string{quota, starvedQuota}
+	starve := nodeAction{ref: Ref{Kind: kindCPUQuota}, release: restoreQuotaScript,
+		Args: []string{quota, starvedQuota}}
 	action, err := where.startLimit(ctx, starve, starveScript, f.Duration)
 	if err != nil {
 		return nil, fmt.Errorf("lowering the CPU quota of pod %s: %w", f.Pod, err)

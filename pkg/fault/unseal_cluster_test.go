@@ -91,8 +91,8 @@ func (v *manualVault) newPod(at time.Time) {
 	v.pod.UID, v.pod.CreationTimestamp = types.UID(fmt.Sprint("pod-", v.containers)), metav1.NewTime(at)
 	v.setReady(false, at)
 	v.events = append(v.events, corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(at)},
-		Reason:     "Scheduled", InvolvedObject: corev1.ObjectReference{Name: v.pod.Name, UID: v.pod.UID},
+		CreationTimestamp: metav1.NewTime(at),
+		Reason:            "Scheduled", InvolvedObject: corev1.ObjectReference{Name: v.pod.Name, UID: v.pod.UID},
 	})
 }
 
@@ -212,7 +212,7 @@ func (v *manualVault) object(request *http.Request) any {
 	case resource == "services":
 		return corev1.ServiceList{Items: []corev1.Service{service}}
 	case request.Method == http.MethodDelete:
-		return metav1.Status{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, Status: metav1.StatusSuccess}
+		return metav1.Status{APIVersion: "v1", Kind: "Status", Status: metav1.StatusSuccess}
 	}
 	return struct{}{}
 }

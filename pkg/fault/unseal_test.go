@@ -280,7 +280,7 @@ func TestEachPodOfADeploymentReplacesOneDeletedPod(t *testing.T) {
 	u := &Unsealer{managed: map[types.UID]bool{}, restarts: []restart{
 		{UID: "a", Deleted: true, Existing: existing}, {UID: "b", Deleted: true, Existing: existing},
 	}}
-	first, second := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "c"}}, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "d"}}
+	first, second := &corev1.Pod{UID: "c"}, &corev1.Pod{UID: "d"}
 	u.settle(first, "1")
 	u.settle(first, "2")
 	if len(u.restarts) != 1 || !u.restarts[0].precedes(second) {
@@ -297,7 +297,7 @@ func TestACustomCheckMayReplaceThePodOfADeploymentRepeatedly(t *testing.T) {
 		{UID: "a", Deleted: true, Existing: []types.UID{"a"}, repeats: true},
 	}}
 	for _, uid := range []types.UID{"b", "c"} {
-		replacement := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: uid, Name: "vault-" + string(uid)}}
+		replacement := &corev1.Pod{UID: uid, Name: "vault-" + string(uid)}
 		if len(u.restarts) != 1 || !u.restarts[0].precedes(replacement) {
 			t.Fatalf("before replacement %s, the records are %v", uid, u.restarts)
 		}

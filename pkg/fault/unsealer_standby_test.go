@@ -13,7 +13,7 @@ import (
 func TestAStandbyThatIsNeverReadyIsNoProofOfASeal(t *testing.T) {
 	u := &Unsealer{vault: &target.Target{Container: "vault"}}
 	for path, want := range map[string]bool{"/v1/sys/health?standbyok=true": true, "/v1/sys/health": false} {
-		probe := &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path}}}
+		probe := &corev1.Probe{HTTPGet: &corev1.HTTPGetAction{Path: path}}
 		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", ReadinessProbe: probe}}}}
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
 		if got := u.downBy(pod, time.Now()); got != want {

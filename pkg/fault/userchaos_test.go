@@ -30,7 +30,7 @@ func chaosCluster(t *testing.T, commands func(script string) (string, error)) *E
 	}
 	limited := pod("vault", "vault-1", "vault")
 	limited.Spec.Containers[0].Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", Labels: map[string]string{"zone": "a"}}}
+	node := &corev1.Node{Name: "n", Labels: map[string]string{"zone": "a"}}
 	env := aCluster(t, func(script string, _ kube.Command) (string, error) { return commands(script) },
 		limited, pod("vault", "backup", "backup"), pod("shop", "shop", "shop"), node)
 	_, err := env.Client.CoreV1().Pods("vault").Update(t.Context(), pod("vault", "vault-0", "vault"), metav1.UpdateOptions{})
@@ -141,7 +141,7 @@ func TestChaosDeclaresItsEffects(t *testing.T) {
 
 func TestChaosCreatesAJournaledCopyThatNamesItsPods(t *testing.T) {
 	g, env := NewWithT(t), chaosCluster(t, noOutput)
-	own := &v1alpha1.NetworkChaos{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "mine"}}
+	own := &v1alpha1.NetworkChaos{Namespace: "shop", Name: "mine"}
 	own.Annotations = map[string]string{v1alpha1.PauseAnnotationKey: "true"}
 	own.Spec = v1alpha1.NetworkChaosSpec{Action: v1alpha1.PartitionAction, Duration: new("30s")}
 	own.Spec.Mode = v1alpha1.OneMode

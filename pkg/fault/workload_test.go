@@ -17,8 +17,8 @@ import (
 func clusterWithWorkload(uid types.UID) *fake.Clientset {
 	meta := metav1.ObjectMeta{Namespace: "vault", Name: "vault", UID: uid}
 	return fake.NewClientset(
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: "a"}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault"}},
+		&corev1.Namespace{Name: "kube-system", UID: "a"},
+		&corev1.Namespace{Name: "vault"},
 		&appsv1.StatefulSet{ObjectMeta: meta}, &appsv1.Deployment{ObjectMeta: meta}, &corev1.Pod{ObjectMeta: meta},
 	)
 }

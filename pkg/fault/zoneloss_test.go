@@ -10,13 +10,12 @@ import (
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
 func podWith(namespace, name string, labels map[string]string) corev1.Pod {
-	return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}, Spec: corev1.PodSpec{NodeName: "a1"}}
+	return corev1.Pod{Namespace: namespace, Name: name, Labels: labels, Spec: corev1.PodSpec{NodeName: "a1"}}
 }
 
 // A zone may also contain DNS, other teams' pods, this run's prober, and the Chaos Mesh controller that ends the fault.
@@ -27,7 +26,7 @@ func TestZoneLossAffectsOnlyVaultPods(t *testing.T) {
 	prober := podWith("probes", "prober", map[string]string{runLabel: "r"})
 	controller := podWith("chaos-mesh", "controller", map[string]string{"app.kubernetes.io/component": "controller-manager"})
 	client := fake.NewClientset(&vault, &neighbour, &dns, &prober, &controller, daemonAt("a1"),
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a1", Labels: map[string]string{"topology.kubernetes.io/zone": "a"}}})
+		&corev1.Node{Name: "a1", Labels: map[string]string{"topology.kubernetes.io/zone": "a"}})
 	env := &Env{Client: client, Chaos: chaos, Namespace: "vault", RunID: "r"}
 	hit, err := (&ZoneLoss{Env: env, Zone: "a", Pods: []string{"vault-0"}, Duration: time.Minute}).Inject(t.Context())
 	if err != nil {

@@ -88,11 +88,10 @@ func Custody(events []timeline.Event) report.Promise {
 func withLeak(all []report.Violation, e timeline.Event) []report.Violation {
 	s := e.Sighting
 	causes := leakCauses[timeline.Medium(e.Subject)]
-	v := report.Violation{At: cmp.Or(s.Written, e.At), Check: causes.check, Finding: report.Finding{
+	v := report.Violation{At: cmp.Or(s.Written, e.At), Check: causes.check,
 		Cause: causes.current.ID, Object: s.Object, Detail: s.Detail, Observed: []string{s.Text},
 		// An acceptance of the entire check never covered more.
-		Legacy: !s.During && !s.External && e.Subject != string(timeline.Files),
-	}}
+		Legacy: !s.During && !s.External && e.Subject != string(timeline.Files)}
 	if causes.atRest != "" {
 		v.Advice = &report.Advice{Problem: causes.atRest, Mend: causes.fix}
 	}

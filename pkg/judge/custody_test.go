@@ -96,11 +96,10 @@ func TestCustodyReportsALeakOnce(t *testing.T) {
 	atRest.Written = custodyStart.Add(-24 * time.Hour)
 	later.During, later.Text = true, "an unseal key is in the log of vault-1/unsealer"
 	got := Custody(custodyRecord(t, later.Event(timeline.Logs), atRest.Event(timeline.Logs))).Violations
-	want := []report.Violation{{At: atRest.Written, Check: "OPS-08", Finding: report.Finding{
+	want := []report.Violation{{At: atRest.Written, Check: "OPS-08",
 		Cause: "secret-in-log", Formerly: "secret-logged-during-faults", Legacy: true,
 		Object: loggedKey.Object, Detail: loggedKey.Detail, Observed: []string{loggedKey.Text + " since 2026-02-28 12:00:00 UTC"},
-		Advice: &report.Advice{Problem: "A container writes a secret to its log", Mend: leakCauses[timeline.Logs].fix},
-	}}}
+		Advice: &report.Advice{Problem: "A container writes a secret to its log", Mend: leakCauses[timeline.Logs].fix}}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

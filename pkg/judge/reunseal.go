@@ -71,7 +71,7 @@ func Reunseal(events []timeline.Event) report.Promise {
 // reunseal also reports whether the result depends on a pod that still has time to be unsealed.
 func reunseal(events []timeline.Event) (_ report.Promise, pending bool) {
 	u := &unsealing{
-		replay:     replay{promise: report.Reunseal, events: events},
+		promise: report.Reunseal, events: events,
 		recoveries: map[string]*recovery{}, isNew: map[string]bool{}, wasUnsealed: map[string]bool{},
 		resumed: map[string]time.Time{},
 	}

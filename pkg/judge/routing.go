@@ -56,8 +56,8 @@ type routing struct {
 // wrong at the end of the record, but not yet for long enough to prove a violation.
 func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 	r := &routing{
-		replay: replay{promise: report.Routing, events: events},
-		open:   map[string]*misrouting{}, recovering: map[string]bool{},
+		promise: report.Routing, events: events,
+		open: map[string]*misrouting{}, recovering: map[string]bool{},
 		secondCluster: sync.OnceValue(func() *report.Advice { return secondClusterAdvice(events) }),
 	}
 	led := map[string]bool{}

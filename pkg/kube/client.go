@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -150,8 +151,8 @@ const deletedTimeout = 5 * time.Minute
 func (c *Client) Delete(ctx context.Context, objects Objects) error {
 	sorted := objects.Sorted()
 	var deleted Objects
-	for i := len(sorted) - 1; i >= 0; i-- {
-		object := sorted[i]
+	for _, object := range slices.Backward(sorted) {
+
 		gone, err := c.deleteOne(ctx, object)
 		if err != nil {
 			return fmt.Errorf("deleting %s: %w", String(object), err)

@@ -5,11 +5,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestReadyEndpointsFindPodsByAddress(t *testing.T) {
-	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "10.0.0.1"}}}}
+	pod := corev1.Pod{Name: "a", Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "10.0.0.1"}}}}
 	for name, c := range map[string]struct{ address, ref, want string }{
 		"no reference":       {"10.0.0.1", "", "a"},
 		"a wrong reference":  {"10.0.0.1", "b", "a"},

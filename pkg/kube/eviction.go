@@ -25,7 +25,7 @@ func Evict(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod) (r
 func evict(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod, dryRun []string) (refusal string, err error) {
 	//lint:ignore ownership the user agreed to the restart, and the UID protects the pod's replacement
 	err = client.PolicyV1().Evictions(pod.Namespace).Evict(ctx, &policyv1.Eviction{
-		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
+		Namespace: pod.Namespace, Name: pod.Name,
 		DeleteOptions: &metav1.DeleteOptions{
 			DryRun: dryRun, Preconditions: &metav1.Preconditions{UID: &pod.UID},
 		},

@@ -20,8 +20,8 @@ import (
 // helperWith returns a cluster with pod p of Job j, which has the containers a and b.
 func helperWith(status corev1.PodStatus) (Helpers, *fake.Clientset) {
 	client := fake.NewClientset(&corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{"job-name": "j"}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "a"}, {Name: "b"}}}, Status: status,
+		Namespace: "ns", Name: "p", Labels: map[string]string{"job-name": "j"},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "a"}, {Name: "b"}}}, Status: status,
 	})
 	return Helpers{Client: client, Namespace: "ns", Purpose: "test"}, client
 }
@@ -83,7 +83,7 @@ func TestWaitPodRetriesFailedRequestsUntilTheContextEnds(t *testing.T) {
 func TestPodDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := Helpers{Client: fake.NewClientset(), Namespace: "ns", Purpose: "test"}
-		_, err := h.CreatePod(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}})
+		_, err := h.CreatePod(t.Context(), &corev1.Pod{Name: "p"})
 		testutil.WantError(t, t.Name(), err, "")
 		testutil.WantError(t, t.Name(), h.WaitPodDeleted(t.Context(), "p", time.Second), "still exists")
 		for range 2 {
@@ -98,7 +98,7 @@ func TestPodDeletion(t *testing.T) {
 // A cleanup is registered before the create request, which may find another client's pod.
 func TestPodCleanupKeepsAPodThatExistedBefore(t *testing.T) {
 	h, client := helperWith(corev1.PodStatus{})
-	_, err := h.CreatePod(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}})
+	_, err := h.CreatePod(t.Context(), &corev1.Pod{Name: "p"})
 	testutil.WantError(t, t.Name(), err, "already exists")
 	testutil.WantError(t, t.Name(), h.PodCleanup("p")(t.Context()), "")
 	_, err = client.CoreV1().Pods("ns").Get(t.Context(), "p", metav1.GetOptions{})
@@ -121,7 +121,7 @@ func TestCancellationLeavesNoHelper(t *testing.T) {
 			testutil.WantError(t, t.Name(), err, want)
 			testutil.WantError(t, t.Name(), deleteHelper(ctx, "a pod", context.Context.Err), "")
 			h, _ := helperWith(corev1.PodStatus{})
-			_, err = h.CreateJob(ctx, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "j"}})
+			_, err = h.CreateJob(ctx, &batchv1.Job{Name: "j"})
 			testutil.WantError(t, t.Name(), err, "creating the test Job ns/j: context canceled")
 		})
 	}
@@ -132,7 +132,7 @@ func TestWaitJobExplainsATimeout(t *testing.T) {
 		h, client := helperWith(waitingStatus("ContainerCreating", ""))
 		never := func(context.Context, []corev1.Pod) (bool, error) { return false, nil }
 		testutil.WantError(t, t.Name(), h.WaitJob(t.Context(), "j", time.Second, never), "after 1s: container b is waiting")
-		testutil.WantError(t, t.Name(), client.Tracker().Add(&corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "e"}, Message: "exceeded quota"}), "")
+		testutil.WantError(t, t.Name(), client.Tracker().Add(&corev1.Event{Namespace: "ns", Name: "e", Message: "exceeded quota"}), "")
 		testutil.WantError(t, t.Name(), h.WaitJob(t.Context(), "rejected", time.Second, never), "the pods were not created: exceeded quota")
 	})
 }

@@ -67,10 +67,9 @@ func HasNamespace(ctx context.Context, client kubernetes.Interface, name string)
 
 // makeNamespace reports whether it created the namespace. Another client may have created it first.
 func makeNamespace(ctx context.Context, client kubernetes.Interface, name string, annotations map[string]string) (bool, error) {
-	_, err := client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+	_, err := client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{
 		Name: name, Annotations: annotations,
-		Labels: map[string]string{ManagedByLabel: ManagedBy, "pod-security.kubernetes.io/enforce": "restricted"},
-	}}, metav1.CreateOptions{})
+		Labels: map[string]string{ManagedByLabel: ManagedBy, "pod-security.kubernetes.io/enforce": "restricted"}}, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		return false, nil
 	}

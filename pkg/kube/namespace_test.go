@@ -15,8 +15,8 @@ import (
 )
 
 func TestServicesNode(t *testing.T) {
-	vault := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"dedicated": "vault"}}}
-	services := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "b", Labels: map[string]string{RoleLabel: RoleServices}}}
+	vault := &corev1.Node{Name: "a", Labels: map[string]string{"dedicated": "vault"}}
+	services := &corev1.Node{Name: "b", Labels: map[string]string{RoleLabel: RoleServices}}
 	if got, err := ServicesNode(t.Context(), fake.NewClientset(vault)); err != nil || got != nil {
 		t.Errorf("without such a node: %v, %v", got, err)
 	}
@@ -26,7 +26,7 @@ func TestServicesNode(t *testing.T) {
 }
 
 func TestEnsureNamespace(t *testing.T) {
-	theirs := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}}
+	theirs := &corev1.Namespace{Name: "theirs"}
 	client := fake.NewClientset(theirs)
 	for range 2 { // it is idempotent
 		for _, name := range []string{"ours", "theirs"} {
@@ -52,7 +52,7 @@ func terminating(polls int) *fake.Clientset {
 		}
 		polls--
 		now := metav1.Now()
-		return true, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: a.(k8stesting.GetAction).GetName(), DeletionTimestamp: &now}}, nil
+		return true, &corev1.Namespace{Name: a.(k8stesting.GetAction).GetName(), DeletionTimestamp: &now}, nil
 	})
 	return client
 }
@@ -78,7 +78,7 @@ func TestEnsureNamespaceWaitsForTermination(t *testing.T) {
 }
 
 func TestOwnNamespaceRejectsAForeignNamespace(t *testing.T) {
-	client := fake.NewClientset(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}})
+	client := fake.NewClientset(&corev1.Namespace{Name: "theirs"})
 	if err := OwnNamespace(t.Context(), client, "theirs"); !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "namespace theirs") {
 		t.Errorf("%v, want ErrForeign", err)
 	}

@@ -40,7 +40,7 @@ func TestContentsThatKeepANamespace(t *testing.T) {
 		"another PVC":             {&corev1.PersistentVolumeClaim{ObjectMeta: added("data-db-0", "kube-controller-manager", 0)}, true},
 		"from kubectl":            {&corev1.ConfigMap{ObjectMeta: added("notes", "kubectl-create", time.Second)}, true},
 		"from an unknown tool":    {&corev1.Secret{ObjectMeta: added("s", "in-house-tool", time.Minute)}, true},
-		"of unknown origin":       {&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "notes"}}, true},
+		"of unknown origin":       {&corev1.ConfigMap{Namespace: "ns", Name: "notes"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
@@ -83,7 +83,7 @@ func TestACustomResourceKeepsANamespace(t *testing.T) {
 		"/apis":                metav1.APIGroupList{Groups: []metav1.APIGroup{{Name: "example.com", Versions: []metav1.GroupVersionForDiscovery{version}}}},
 		"/apis/example.com/v1": metav1.APIResourceList{GroupVersion: "example.com/v1", APIResources: resource("databases", "Database")},
 		"/apis/example.com/v1/namespaces/ns/databases": metav1.PartialObjectMetadataList{Items: []metav1.PartialObjectMetadata{{
-			ObjectMeta: metav1.ObjectMeta{Name: "orders", ManagedFields: []metav1.ManagedFieldsEntry{writtenBy("helm", otherLabel)}},
+			Name: "orders", ManagedFields: []metav1.ManagedFieldsEntry{writtenBy("helm", otherLabel)},
 		}}},
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

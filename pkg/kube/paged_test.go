@@ -16,8 +16,8 @@ func TestListJoinsPages(t *testing.T) {
 		if o.Limit == 0 || o.LabelSelector != "app=vault" {
 			t.Errorf("options %+v, want a limit and the selector", o)
 		}
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "on-" + o.Continue, ManagedFields: make([]metav1.ManagedFieldsEntry, 1)}}
-		return &corev1.PodList{ListMeta: metav1.ListMeta{Continue: next[o.Continue]}, Items: []corev1.Pod{pod}}, nil
+		pod := corev1.Pod{Name: "on-" + o.Continue, ManagedFields: make([]metav1.ManagedFieldsEntry, 1)}
+		return &corev1.PodList{Continue: next[o.Continue], Items: []corev1.Pod{pod}}, nil
 	}, metav1.ListOptions{LabelSelector: "app=vault"})
 	if err != nil || len(pods.Items) != 2 || pods.Items[1].Name != "on-second" || pods.Items[0].ManagedFields != nil {
 		t.Errorf("got %+v (%v), want the pods of both pages without managedFields", pods, err)
@@ -40,7 +40,7 @@ func TestListFailsIfALaterPageFails(t *testing.T) {
 		if o.Continue != "" {
 			return nil, expired
 		}
-		return &corev1.PodList{ListMeta: metav1.ListMeta{Continue: "second"}}, nil
+		return &corev1.PodList{Continue: "second"}, nil
 	}, metav1.ListOptions{})
 	if !errors.Is(err, expired) {
 		t.Errorf("got %v, want the error of the second page", err)

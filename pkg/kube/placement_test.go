@@ -22,8 +22,8 @@ import (
 func TestPlacementOfPodsAndJobs(t *testing.T) {
 	node := func(name, pool, taint string) *corev1.Node {
 		return &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"pool": pool, RoleLabel: RoleServices}},
-			Spec:       corev1.NodeSpec{Taints: []corev1.Taint{{Key: taint, Effect: corev1.TaintEffectNoSchedule}}},
+			Name: name, Labels: map[string]string{"pool": pool, RoleLabel: RoleServices},
+			Spec: corev1.NodeSpec{Taints: []corev1.Taint{{Key: taint, Effect: corev1.TaintEffectNoSchedule}}},
 		}
 	}
 	h := Helpers{Client: fake.NewClientset(node("other", "a", "team")), Namespace: "ns", Placement: Placement{
@@ -41,7 +41,7 @@ func TestPlacementOfPodsAndJobs(t *testing.T) {
 		}
 	}
 	// The kubelet rejects a bound pod whose selector or affinity does not match.
-	bound, err := h.CreatePod(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "bound"}, Spec: corev1.PodSpec{NodeName: "vault-0"}})
+	bound, err := h.CreatePod(t.Context(), &corev1.Pod{Name: "bound", Spec: corev1.PodSpec{NodeName: "vault-0"}})
 	if err != nil || bound.Spec.Affinity != nil || bound.Spec.NodeSelector != nil {
 		t.Errorf("a pod that is bound to a node is %+v (%v)", bound, err)
 	}
@@ -65,15 +65,15 @@ func TestPullSecretsAreCopiedOnlyIfAPullFails(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			client := fake.NewClientset(
-				&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "mirror"}, Type: corev1.SecretTypeDockerConfigJson, Data: map[string][]byte{"k": {1}}},
-				&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "unseal-keys"}},
-				&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "default"}, ImagePullSecrets: []corev1.LocalObjectReference{{Name: "own"}}},
+				&corev1.Secret{Namespace: "vault", Name: "mirror", Type: corev1.SecretTypeDockerConfigJson, Data: map[string][]byte{"k": {1}}},
+				&corev1.Secret{Namespace: "vault", Name: "unseal-keys"},
+				&corev1.ServiceAccount{Namespace: "ns", Name: "default", ImagePullSecrets: []corev1.LocalObjectReference{{Name: "own"}}},
 			)
 			client.PrependReactor("create", "secrets", func(k8stesting.Action) (bool, runtime.Object, error) {
 				return c.forbidden, nil, errors.New("forbidden")
 			})
 			h := Helpers{Client: client, Namespace: "ns", Placement: Placement{PullSecrets: []string{"absent", "unseal-keys", "mirror"}, PullSecretNamespace: "vault"}}
-			pod, err := h.CreatePod(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", UID: "uid"}, Status: waitingStatus(c.reason, "")})
+			pod, err := h.CreatePod(t.Context(), &corev1.Pod{Name: "p", UID: "uid", Status: waitingStatus(c.reason, "")})
 			testutil.WantError(t, t.Name(), err, "")
 			lists := func(name string) bool {
 				return slices.Contains(pod.Spec.ImagePullSecrets, corev1.LocalObjectReference{Name: name})
@@ -127,8 +127,8 @@ func TestWaitJobReportsARefusalWithinSeconds(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			h := Helpers{Namespace: "ns", Client: fake.NewClientset(
-				&corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "e"}, Message: c.event, LastTimestamp: metav1.NewTime(start)},
-				&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{"job-name": "j"}, CreationTimestamp: metav1.NewTime(start.Add(c.podAfter))}},
+				&corev1.Event{Namespace: "ns", Name: "e", Message: c.event, LastTimestamp: metav1.NewTime(start)},
+				&corev1.Pod{Namespace: "ns", Name: "p", Labels: map[string]string{"job-name": "j"}, CreationTimestamp: metav1.NewTime(start.Add(c.podAfter))},
 			)}
 			err := h.WaitJob(t.Context(), "j", timeout, func(context.Context, []corev1.Pod) (bool, error) { return false, nil })
 			testutil.WantError(t, t.Name(), err, c.event)

@@ -38,7 +38,7 @@ func TestCreatePodAddsResourcesOnlyIfRequired(t *testing.T) {
 			}
 			return err != nil, nil, err
 		})
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "prober"}}}}
+		pod := &corev1.Pod{Name: "p", Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "prober"}}}}
 		made, err := CreatePod(t.Context(), client.CoreV1().Pods("vault"), pod, metav1.CreateOptions{})
 		if (err == nil) != (c.want == nil) || err != nil && err.Error() != c.want.Error() {
 			t.Errorf("%s: error %v, want %v", name, err, c.want)

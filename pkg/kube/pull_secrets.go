@@ -60,11 +60,9 @@ func (h Helpers) copyPullSecrets(ctx context.Context, pod *corev1.Pod) error {
 		}
 		if err == nil {
 			_, err = h.Client.CoreV1().Secrets(h.Namespace).Create(ctx, &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{
-					Name: ref.Name, Labels: map[string]string{ManagedByLabel: ManagedBy},
-					OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}},
-				},
-				Type: secret.Type, Data: secret.Data,
+				Name: ref.Name, Labels: map[string]string{ManagedByLabel: ManagedBy},
+				OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}},
+				Type:            secret.Type, Data: secret.Data,
 			}, metav1.CreateOptions{})
 		}
 		if err != nil && !apierrors.IsAlreadyExists(err) { // the pods of a Job share their copies

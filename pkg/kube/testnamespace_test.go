@@ -18,7 +18,7 @@ func TestClaimNamespaceRefusesThatOfAnotherCacheDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	released := map[string]string{testOwnerAnnotation: fmt.Sprintf("%d@%s", os.Getuid(), machine)}
-	client := fake.NewClientset(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "earlier-release", Annotations: released}})
+	client := fake.NewClientset(&corev1.Namespace{Name: "earlier-release", Annotations: released})
 	for _, want := range []error{nil, ErrForeign} {
 		t.Setenv("HOME", t.TempDir())
 		t.Setenv("XDG_CACHE_HOME", t.TempDir())

@@ -31,10 +31,9 @@ func cluster(status corev1.PodStatus) *fake.Clientset {
 		job := action.(k8stesting.CreateAction).GetObject().(*batchv1.Job)
 		job.Name = "probers-x"
 		for i := range int(*job.Spec.Completions) {
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+			pod := &corev1.Pod{
 				Name: fmt.Sprintf("probers-x-%d", i), Namespace: job.Namespace, Labels: map[string]string{"job-name": job.Name},
-				Annotations: map[string]string{batchv1.JobCompletionIndexAnnotation: fmt.Sprint(i)},
-			}, Status: status}
+				Annotations: map[string]string{batchv1.JobCompletionIndexAnnotation: fmt.Sprint(i)}, Status: status}
 			if err := client.Tracker().Add(pod); err != nil {
 				return true, nil, err
 			}

@@ -52,7 +52,7 @@ func jobManifest(opts Options, size int) *batchv1.Job {
 		LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{labelName: "prober", labelRun: opts.RunID}},
 	}}
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "probers-", Namespace: opts.Namespace, Labels: maps.Clone(pod.Labels)},
+		GenerateName: "probers-", Namespace: opts.Namespace, Labels: maps.Clone(pod.Labels),
 		Spec: batchv1.JobSpec{
 			Parallelism: &count, Completions: &count, CompletionMode: &indexed,
 			// A prober that exits loses its records, so it is not restarted. The others continue.

@@ -22,7 +22,7 @@ import (
 )
 
 func vaultPod(name, ip, active string) *corev1.Pod {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault", Labels: map[string]string{"app": "vault"}}}
+	pod := &corev1.Pod{Name: name, Namespace: "vault", Labels: map[string]string{"app": "vault"}}
 	pod.Status.PodIP = ip
 	if active != "" {
 		pod.Labels[labelActive] = active
@@ -32,8 +32,8 @@ func vaultPod(name, ip, active string) *corev1.Pod {
 
 func slice(name string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	return &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault", Labels: map[string]string{discoveryv1.LabelServiceName: "vault-active"}},
-		Endpoints:  endpoints,
+		Name: name, Namespace: "vault", Labels: map[string]string{discoveryv1.LabelServiceName: "vault-active"},
+		Endpoints: endpoints,
 	}
 }
 
@@ -166,7 +166,7 @@ func onCreate(client *fake.Clientset, status corev1.PodStatus) {
 }
 
 func TestPodRuns(t *testing.T) {
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", Labels: map[string]string{kube.RoleLabel: kube.RoleServices}}}
+	node := &corev1.Node{Name: "n", Labels: map[string]string{kube.RoleLabel: kube.RoleServices}}
 	client := fake.NewClientset(node)
 	onCreate(client, corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
 		{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},

@@ -45,7 +45,7 @@ func Phases(events []timeline.Event, hit Hit) report.Phases {
 	var p report.Phases
 	set := func(to **float64, at time.Time) {
 		if !at.IsZero() {
-			*to = report.MS(float64(at.Sub(hit.At)) / float64(time.Millisecond))
+			*to = new(float64(at.Sub(hit.At)) / float64(time.Millisecond))
 		}
 	}
 	elections := electionsIn(events, hit)

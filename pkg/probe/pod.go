@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
 
@@ -77,11 +76,9 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 	}
 	grace, deadline := int64(1), int64(podDeadline/time.Second)
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			GenerateName: "prober-", Namespace: opts.Namespace,
-			Labels:      opts.PodLabels(),
-			Annotations: labels.Merge(opts.Annotations, kube.MustStay()),
-		},
+		GenerateName: "prober-", Namespace: opts.Namespace,
+		Labels:      opts.PodLabels(),
+		Annotations: labels.Merge(opts.Annotations, kube.MustStay()),
 		Spec: corev1.PodSpec{
 			// A prober keeps its records in memory and would lose them in a restart.
 			RestartPolicy:                 corev1.RestartPolicyNever,

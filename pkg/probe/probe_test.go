@@ -40,7 +40,7 @@ func local(t *testing.T, opts Options, port int) (*Prober, *fake.Clientset) {
 	// With the default timeout, a slow machine reports a healthy pod as unreachable and misses its state.
 	cfg.SamplePort, cfg.SampleTimeout = port, time.Minute
 	client := fake.NewClientset()
-	_, err = helpers(client, opts.Namespace).CreatePod(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "prober-x"}})
+	_, err = helpers(client, opts.Namespace).CreatePod(t.Context(), &corev1.Pod{Name: "prober-x"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,11 +67,9 @@ func delayOf(
 	}
 	services := client.CoreV1().Services(opts.Namespace)
 	service, err := services.Create(ctx, &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: name, Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy, labelRun: opts.RunID},
-			// Kubernetes deletes the Service with the pod, also if this run is killed.
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: name, UID: pod.UID}},
-		},
+		Name: name, Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy, labelRun: opts.RunID},
+		// Kubernetes deletes the Service with the pod, also if this run is killed.
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: name, UID: pod.UID}},
 		Spec: corev1.ServiceSpec{
 			Selector: map[string]string{labelRun: opts.RunID, delayLabel: "true"}, PublishNotReadyAddresses: true,
 			Ports: []corev1.ServicePort{{Port: delayPort}},

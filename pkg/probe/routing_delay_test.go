@@ -24,7 +24,7 @@ func TestRoutingDelay(t *testing.T) {
 		"the pod is unreachable":           {millis: []int{35000}, stuck: true, problem: "did not route to a pod that it had selected for 35s"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			client := fake.NewClientset(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "prober-1", Namespace: "tools", UID: "uid"}})
+			client := fake.NewClientset(&corev1.Pod{Name: "prober-1", Namespace: "tools", UID: "uid"})
 			n := 0
 			got, err := delayOf(t.Context(), client, Options{Namespace: "tools", RunID: "r"}, "prober-1", func(ctx context.Context, _ ...string) (string, error) {
 				service, err := client.CoreV1().Services("tools").Get(ctx, "prober-1", metav1.GetOptions{})

@@ -114,7 +114,7 @@ func PrepareStream(spec *corev1.PodSpec, image string) {
 	c := &spec.Containers[i]
 	c.Image, c.Command = image, []string{shell, "-c", waitScript, streamDir}
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: streamVolume, MountPath: streamDir})
-	spec.Volumes = append(spec.Volumes, corev1.Volume{Name: streamVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	spec.Volumes = append(spec.Volumes, corev1.Volume{Name: streamVolume, EmptyDir: &corev1.EmptyDirVolumeSource{}})
 }
 
 // Deliver waits up to timeout for the container that awaits the prober, and streams the prober into it. It does nothing

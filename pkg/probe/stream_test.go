@@ -57,8 +57,8 @@ func newLocalNode(t *testing.T) *localNode {
 	server := httptest.NewServer(n)
 	t.Cleanup(server.Close)
 	n.pods = Pods{
-		Helpers: kube.Helpers{Client: n.client, Namespace: "ns", Purpose: "test", Placement: kube.Placement{Image: "registry.test/vault:1"}},
-		Config:  &rest.Config{Host: server.URL},
+		Client: n.client, Namespace: "ns", Purpose: "test", Placement: kube.Placement{Image: "registry.test/vault:1"},
+		Config: &rest.Config{Host: server.URL},
 		program: func(context.Context, string) ([]byte, error) {
 			return []byte("#!/bin/sh\necho \"$@\"\nexit\n" + strings.Repeat("#", 1<<20)), nil
 		},
@@ -79,7 +79,7 @@ func (n *localNode) command(ctx context.Context, args []string) *exec.Cmd {
 // run starts a pod with the prober's arguments, and delivers the prober.
 func (n *localNode) run(ctx context.Context, args ...string) error {
 	pod, err := n.pods.CreatePod(ctx, &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "p"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "prober", Args: args}}},
+		Name: "p", Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "prober", Args: args}}},
 	})
 	if err != nil {
 		return err
@@ -285,7 +285,7 @@ func TestStreamedPodsHaveANumericUser(t *testing.T) {
 		namespace       string
 		openShift, want bool
 	}{{"tools", false, true}, {"tools", true, false}, {"default", true, true}} {
-		pods := Pods{Helpers: kube.Helpers{Namespace: c.namespace, Placement: kube.Placement{Image: "vault", AssignsUsers: c.openShift}}}
+		pods := Pods{Namespace: c.namespace, Placement: kube.Placement{Image: "vault", AssignsUsers: c.openShift}}
 		spec := podManifest(Options{}, nil).Spec
 		if err := pods.prepare(&spec); err != nil || (spec.SecurityContext.RunAsUser != nil) != c.want || spec.Containers[0].Image != "vault" {
 			t.Errorf("%+v: the pod is %+v (%v)", c, spec, err)

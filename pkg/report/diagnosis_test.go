@@ -16,7 +16,7 @@ func TestLongestStage(t *testing.T) {
 		}
 		return d
 	}
-	served := func(ms float64) Phases { return Phases{Elected: &ms, FirstWrite: MS(ms + 100)} }
+	served := func(ms float64) Phases { return Phases{Elected: &ms, FirstWrite: new(ms + 100)} }
 	for want, f := range map[string]Fault{
 		"After its election, vault-1 spent 4 s loading its mounts and other state (election 1 s, loading 4 s, routing 100 ms)": {
 			OutageMS: 5000, Diagnosis: loads(1000, 5000), Phases: served(5000),

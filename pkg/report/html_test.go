@@ -416,14 +416,14 @@ func TestPageZoomsInBrowser(t *testing.T) {
 	for what, ok := range map[string]bool{
 		"the whole run is in view first":                        total > 1190,
 		"the wheel does not zoom until the chart has the focus": span["wheel-unasked"] == total,
-		"the wheel zooms":                                       span["wheel"] < total && span["wheel"] > total/2,
-		"0 shows the whole run":                                 span["key-0"] == total,
-		"dragging zooms to what was dragged over":               span["drag"] > 0 && span["drag"] < total/5,
-		"+ zooms in":                         span["key-plus"] < span["drag"],
-		"the button zooms out":               span["button-out"] > span["key-plus"],
-		"the button goes to the first fault": span["next"] > 0 && span["next"] < 30,
-		"the list goes to a fault":           span["list"] > 0 && span["list"] < 60,
-		"a double click shows the whole run": span["double-click"] == total,
+		"the wheel zooms":                         span["wheel"] < total && span["wheel"] > total/2,
+		"0 shows the whole run":                   span["key-0"] == total,
+		"dragging zooms to what was dragged over": span["drag"] > 0 && span["drag"] < total/5,
+		"+ zooms in":                              span["key-plus"] < span["drag"],
+		"the button zooms out":                    span["button-out"] > span["key-plus"],
+		"the button goes to the first fault":      span["next"] > 0 && span["next"] < 30,
+		"the list goes to a fault":                span["list"] > 0 && span["list"] < 60,
+		"a double click shows the whole run":      span["double-click"] == total,
 	} {
 		if !ok {
 			t.Errorf("not so: %s (seen: %s)", what, seen)

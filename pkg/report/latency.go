@@ -49,7 +49,7 @@ type step struct {
 func ladder(width float64, n int) []*step {
 	var steps []*step
 	for {
-		steps = append(steps, &step{latencies: latencies{Width: width, P50: make([]byte, n), P99: make([]byte, n), Max: make([]byte, n)}})
+		steps = append(steps, &step{Width: width, P50: make([]byte, n), P99: make([]byte, n), Max: make([]byte, n)})
 		if n <= levelSlices {
 			return steps
 		}

@@ -44,7 +44,7 @@ func longRun(d time.Duration, trials, rate int) (*Report, []timeline.Event) {
 			at = at.Add(pause)
 			next := (active + 1 + random.IntN(2)) % 3
 			noise := math.Exp(0.2 * random.NormFloat64())
-			ms := func(v float64) *float64 { return MS(round(v * noise)) }
+			ms := func(v float64) *float64 { return new(round(v * noise)) }
 			f := Fault{
 				ID: fmt.Sprintf("%s#%d", k.check, trial+1), Check: k.check, Kind: k.kind, Target: samplePods[active] + " (active)", BudgetMS: k.outage * 1.4,
 				Witness:  fmt.Sprintf("container vault of %s ended with exit code 137, restart count went from %d to %d", samplePods[active], trial, trial+1),

@@ -14,7 +14,7 @@ import (
 func TestPromisesAreShownWithTheirOwnEvidence(t *testing.T) {
 	const markup = "pod <b>vault-0</b> stayed sealed"
 	violated := Promise{Name: Reunseal, Status: Violated, Text: markup, Violations: []Violation{
-		{Check: "REH-06", Finding: Finding{Cause: "stays-sealed", Observed: []string{markup}}},
+		{Check: "REH-06", Cause: "stays-sealed", Observed: []string{markup}},
 	}}
 	accepted := []Acceptance{{Check: "REH-06", Cause: "stays-sealed", Reason: "slow", Owner: "sre", Until: "2999-01-01"}}
 	for _, c := range []struct {
@@ -57,7 +57,7 @@ func TestAViolationFailsOnlyItsCategory(t *testing.T) {
 		Chosen: []string{"RES-01", "ISO-01"},
 		Checks: []Check{{ID: "RES-01", Status: Passed}, {ID: "ISO-01", Status: Passed}},
 		Promises: []Promise{{Name: Routing, Status: Violated, Violations: []Violation{
-			{Check: "ACT-04", Finding: Finding{Cause: "wrong-pod", Observed: []string{"a standby"}}},
+			{Check: "ACT-04", Cause: "wrong-pod", Observed: []string{"a standby"}},
 		}}},
 	}
 	Judge(r, r.Chosen)

@@ -366,4 +366,4 @@ func (c Check) Outcome() string {
 }
 
 // MS returns a pointer to ms, for filling Phases.
-func MS(ms float64) *float64 { return &ms }
+func MS(ms float64) *float64 { return new(ms) }

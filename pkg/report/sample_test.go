@@ -42,7 +42,7 @@ func sampleFaults() []sampleFault {
 		f := &script[i].fault
 		f.InjectedAt = sampleStart.Add(script[i].after)
 		served := later(f.InjectedAt, f.Phases.FirstWrite)
-		f.Outages = &[]Interval{{later(served, MS(-f.OutageMS)), served}}
+		f.Outages = &[]Interval{{later(served, new(-f.OutageMS)), served}}
 		f.WitnessedAt = f.InjectedAt.Add(350 * time.Millisecond)
 		f.RecoveredAt = f.InjectedAt.Add(script[i].heals)
 	}

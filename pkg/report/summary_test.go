@@ -35,13 +35,13 @@ func fullRun() *Report {
 	add("RES-01", "pod-delete", 5, 1900, 8000, graceful)
 	add("RES-02", "process-kill", 5, 2500, 7000, Limits{})
 	add("RES-03", "node-drain", 3, 2007, 8000, graceful)
-	for _, kind := range strings.Fields("node-power-off zone-partition all-pods-delete") {
+	for kind := range strings.FieldsSeq("node-power-off zone-partition all-pods-delete") {
 		add("RES-04", kind, 5, 9800, 20000, Limits{})
 	}
-	for _, kind := range strings.Fields("zone-loss quorum-loss process-stop disk-full crash-loop api-partition pod-partition") {
+	for kind := range strings.FieldsSeq("zone-loss quorum-loss process-stop disk-full crash-loop api-partition pod-partition") {
 		add("RES-06", kind, 1, 3700, 8000, Limits{})
 	}
-	for _, kind := range strings.Fields("process-kill node-drain zone-partition") {
+	for kind := range strings.FieldsSeq("process-kill node-drain zone-partition") {
 		add("TEN-11", kind, 1, 2200, 8000, Limits{})
 	}
 	for i := range 17 {

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 )
@@ -14,8 +13,8 @@ import (
 func TestActiveServices(t *testing.T) {
 	pod := func(name, ip string) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels.Set{"app": "vault", "pod": name}},
-			Status:     corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: ip}}},
+			Name: name, Labels: labels.Set{"app": "vault", "pod": name},
+			Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: ip}}},
 		}
 	}
 	for name, c := range map[string]struct {
@@ -33,10 +32,10 @@ func TestActiveServices(t *testing.T) {
 		"no selector":            {"vault-active", nil, "10.0.0.2", true},
 		"an external database":   {"db-active", nil, "10.0.0.9", false},
 	} {
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: c.service}, Spec: corev1.ServiceSpec{Selector: c.selector}}
+		service := &corev1.Service{Name: c.service, Spec: corev1.ServiceSpec{Selector: c.selector}}
 		slice := &discoveryv1.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Name: "manual", Labels: labels.Set{discoveryv1.LabelServiceName: c.service}},
-			Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{c.address}}},
+			Name: "manual", Labels: labels.Set{discoveryv1.LabelServiceName: c.service},
+			Endpoints: []discoveryv1.Endpoint{{Addresses: []string{c.address}}},
 		}
 		client := fake.NewClientset(pod("a", "10.0.0.1"), pod("b", "10.0.0.2"), service, slice)
 		got, err := (&Target{Client: client, Selector: labels.Everything(), ActiveLabel: ActiveLabel}).ActiveServices(t.Context())

@@ -218,7 +218,7 @@ func ensureRunner(ctx context.Context, client kubernetes.Interface) error {
 		return fmt.Errorf("creating the namespace for the suites' service account: %w", err)
 	}
 	_, err = client.CoreV1().ServiceAccounts(SystemNamespace).Create(ctx, &corev1.ServiceAccount{
-		ObjectMeta: metav1.ObjectMeta{Name: RunnerAccount, Namespace: SystemNamespace, Labels: ours},
+		Name: RunnerAccount, Namespace: SystemNamespace, Labels: ours,
 	}, metav1.CreateOptions{})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("creating ServiceAccount %s/%s: %w", SystemNamespace, RunnerAccount, err)

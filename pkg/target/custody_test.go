@@ -12,7 +12,6 @@ import (
 
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
@@ -24,9 +23,9 @@ import (
 
 func clusterWithKeyStore(namespaceLabels map[string]string, endpoint string) *fake.Clientset {
 	client := fake.NewClientset(
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team", Labels: namespaceLabels}},
-		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: SystemNamespace, Name: RunnerAccount}},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: custodyName}, Data: map[string]string{"project": "prod", "endpoint": endpoint}},
+		&corev1.Namespace{Name: "team", Labels: namespaceLabels},
+		&corev1.ServiceAccount{Namespace: SystemNamespace, Name: RunnerAccount},
+		&corev1.ConfigMap{Namespace: "team", Name: custodyName, Data: map[string]string{"project": "prod", "endpoint": endpoint}},
 	)
 	client.PrependReactor("create", "serviceaccounts", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, &authenticationv1.TokenRequest{Status: authenticationv1.TokenRequestStatus{Token: "t"}}, nil

@@ -7,7 +7,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -116,15 +115,14 @@ func TestConfigurationInTheTemplateOfAnInitContainer(t *testing.T) {
 		spec := dataSpec(nil, "/vault/data")
 		spec.Volumes[0].PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{}
 		spec.InitContainers = []corev1.Container{{Name: "write", VolumeMounts: []corev1.VolumeMount{{Name: "template"}}}}
-		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "template", VolumeSource: corev1.VolumeSource{
-			ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "template"}},
-		}})
+		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "template",
+			ConfigMap: &corev1.ConfigMapVolumeSource{Name: "template"}})
 		vault := &Target{Namespace: "ns", StatefulSet: "vault", Container: "vault", Client: fake.NewClientset(
 			&appsv1.StatefulSet{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "vault"},
-				Spec:       appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}},
+				Namespace: "ns", Name: "vault",
+				Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}},
 			},
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "template"}, Data: map[string]string{
+			&corev1.ConfigMap{Namespace: "ns", Name: "template", Data: map[string]string{
 				"vault.tpl": `storage "raft" { path = "` + path + `" }`, "write.sh": "#!/bin/sh\nsed s/a/b/ vault.tpl >vault.hcl",
 			}},
 		)}
@@ -163,11 +161,10 @@ func TestHasStorageLock(t *testing.T) {
 // dataLoss returns the result of DataLossReason for a pod of dataSpec with these files in /vault/config.
 func dataLoss(t *testing.T, storage string, spec corev1.PodSpec, files map[string]string) (string, error) {
 	spec.Containers[1].VolumeMounts = append(spec.Containers[1].VolumeMounts, corev1.VolumeMount{Name: "config", MountPath: "/vault/config"})
-	spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "config", VolumeSource: corev1.VolumeSource{
-		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "config"}},
-	}})
+	spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "config",
+		ConfigMap: &corev1.ConfigMapVolumeSource{Name: "config"}})
 	vault := &Target{Namespace: "ns", StatefulSet: "vault", Container: "vault", Client: fake.NewClientset(
-		vaultSet("ns", "vault", nil, spec), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "config"}, Data: files},
+		vaultSet("ns", "vault", nil, spec), &corev1.ConfigMap{Namespace: "ns", Name: "config", Data: files},
 	)}
 	return vault.DataLossReason(t.Context(), Traits{Storage: storage}, []corev1.Pod{{Spec: spec}})
 }

@@ -31,7 +31,7 @@ func TestServiceWithoutEndpointsIsNotUsed(t *testing.T) {
 		"named in the target file": {config: storage, named: "vault-active", others: []string{"vault"}},
 		"no other Service":         {config: storage},
 	} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0", Labels: labels}}
+		pod := &corev1.Pod{Namespace: "vault", Name: "vault-0", Labels: labels}
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(time.Now().Add(-c.readyFor))}}
 		if c.label != "" {
 			pod.Labels = with(labels, ActiveLabel, c.label)

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
@@ -19,7 +18,7 @@ import (
 func TestActiveEndpoints(t *testing.T) {
 	vault := map[string]string{NameLabel: NameValue}
 	pod := func(name string, phase corev1.PodPhase, labels map[string]string, ips ...string) *corev1.Pod {
-		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, Labels: labels}, Status: corev1.PodStatus{Phase: phase}}
+		p := &corev1.Pod{Namespace: "vault", Name: name, Labels: labels, Status: corev1.PodStatus{Phase: phase}}
 		for _, ip := range ips {
 			p.Status.PodIPs = append(p.Status.PodIPs, corev1.PodIP{IP: ip})
 		}
@@ -27,8 +26,8 @@ func TestActiveEndpoints(t *testing.T) {
 	}
 	sliceOf := func(name, service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 		return &discoveryv1.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: service}},
-			Endpoints:  endpoints,
+			Namespace: "vault", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: service},
+			Endpoints: endpoints,
 		}
 	}
 	yes, no := true, false

@@ -31,7 +31,7 @@ func vaultSet(namespace, name string, labels map[string]string, spec corev1.PodS
 		spec.Containers = []corev1.Container{{Name: "vault"}}
 	}
 	return &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels},
+		Namespace: namespace, Name: name, Labels: labels,
 		Spec: appsv1.StatefulSetSpec{
 			ServiceName: name + "-internal",
 			Selector:    &metav1.LabelSelector{MatchLabels: labels},
@@ -42,8 +42,8 @@ func vaultSet(namespace, name string, labels map[string]string, spec corev1.PodS
 
 func serviceOf(namespace, name, clusterIP string, selector map[string]string) *corev1.Service {
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
-		Spec:       corev1.ServiceSpec{ClusterIP: clusterIP, Selector: selector},
+		Namespace: namespace, Name: name,
+		Spec: corev1.ServiceSpec{ClusterIP: clusterIP, Selector: selector},
 	}
 }
 
@@ -72,9 +72,9 @@ func TestVaultsOfTheCommonCharts(t *testing.T) {
 			{Name: "bank-vaults", Env: []corev1.EnvVar{{Name: "VAULT_CACERT", Value: "/vault/tls/ca.crt"}}, VolumeMounts: []corev1.VolumeMount{tls}},
 		},
 		Volumes: []corev1.Volume{
-			{Name: "vault-raw-config", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "vault-raw-config"}}},
-			{Name: "vault-config", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
-			{Name: "vault-tls", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "vault-tls"}}},
+			{Name: "vault-raw-config", Secret: &corev1.SecretVolumeSource{SecretName: "vault-raw-config"}},
+			{Name: "vault-config", EmptyDir: &corev1.EmptyDirVolumeSource{}},
+			{Name: "vault-tls", Secret: &corev1.SecretVolumeSource{SecretName: "vault-tls"}},
 		},
 	}
 	for name, c := range map[string]struct {
@@ -88,9 +88,9 @@ func TestVaultsOfTheCommonCharts(t *testing.T) {
 				vaultSet("secrets", "v-injector", with(helm, "component", "webhook"), corev1.PodSpec{}),
 				serviceOf("secrets", "v", "10.0.0.1", helm), serviceOf("secrets", "v-active", "10.0.0.2", with(helm, ActiveLabel, "true")),
 				serviceOf("secrets", "v-standby", "10.0.0.3", with(helm, ActiveLabel, "false")), serviceOf("secrets", "v-internal", corev1.ClusterIPNone, helm),
-				&networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Namespace: "secrets", Name: "v"}, Spec: networkingv1.IngressSpec{Rules: []networkingv1.IngressRule{{
-					Host: "vault.example.org", IngressRuleValue: networkingv1.IngressRuleValue{HTTP: &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{
-						{Backend: networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: "v-active"}}}}}},
+				&networkingv1.Ingress{Namespace: "secrets", Name: "v", Spec: networkingv1.IngressSpec{Rules: []networkingv1.IngressRule{{
+					Host: "vault.example.org", HTTP: &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{
+						{Backend: networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: "v-active"}}}}},
 				}}}},
 			},
 			map[string]string{
@@ -103,7 +103,7 @@ func TestVaultsOfTheCommonCharts(t *testing.T) {
 			[]runtime.Object{
 				vaultSet("default", "vault", banzai, operated),
 				serviceOf("default", "vault", "10.0.0.1", banzai),
-				&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "vault-tls"}, Data: map[string][]byte{"ca.crt": []byte("pem")}},
+				&corev1.Secret{Namespace: "default", Name: "vault-tls", Data: map[string][]byte{"ca.crt": []byte("pem")}},
 			},
 			map[string]string{"statefulSet": "vault", "service of the active pod": "vault", "address": "https://vault.default.svc:8200", "CA": "Secret vault-tls, key ca.crt"},
 			[]string{"custody", "headless service", "ingress", "service of the active pod", "sidecar"},
@@ -162,7 +162,7 @@ func TestTargetFileTakesPrecedence(t *testing.T) {
 	objects := []runtime.Object{
 		vaultSet("secrets", "keeper", labels, corev1.PodSpec{Containers: []corev1.Container{{Name: "server"}}}),
 		serviceOf("secrets", "keeper", "10.0.0.1", labels), serviceOf("secrets", "leader", "10.0.0.2", nil),
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyName}, Data: map[string]string{"project": "p", "prefix": "vault"}},
+		&corev1.ConfigMap{Namespace: "vault", Name: custodyName, Data: map[string]string{"project": "p", "prefix": "vault"}},
 	}
 	file := File{
 		Namespace: "secrets", StatefulSet: "keeper", Container: "server",
@@ -219,11 +219,11 @@ func TestSourcesOfMountedFiles(t *testing.T) {
 			{Name: "secret", MountPath: "/vault/tls"}, {Name: "projected", MountPath: "/vault/trust/"}, {Name: "one", MountPath: "/etc/ca.pem", SubPath: "root.pem"}, {Name: "data", MountPath: "/vault/tlsdata"},
 		}}},
 		Volumes: []corev1.Volume{
-			{Name: "secret", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "server", Items: []corev1.KeyToPath{{Key: "issuer", Path: "ca.crt"}}}}},
-			{Name: "projected", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
-				{ConfigMap: &corev1.ConfigMapProjection{LocalObjectReference: corev1.LocalObjectReference{Name: "trust"}}}}}}},
-			{Name: "one", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "roots"}}}},
-			{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			{Name: "secret", Secret: &corev1.SecretVolumeSource{SecretName: "server", Items: []corev1.KeyToPath{{Key: "issuer", Path: "ca.crt"}}}},
+			{Name: "projected", Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
+				{ConfigMap: &corev1.ConfigMapProjection{Name: "trust"}}}}},
+			{Name: "one", ConfigMap: &corev1.ConfigMapVolumeSource{Name: "roots"}},
+			{Name: "data", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 		},
 	}
 	got := mountedBundles(spec, kube.Container(spec, "vault"), "/vault/tls/ca.crt", "/vault/trust/ca.crt", "/etc/ca.pem", "/vault/tlsdata/ca.crt", "/elsewhere/ca.crt")
@@ -243,8 +243,8 @@ func TestCALocationsInThePodSpec(t *testing.T) {
 	explicit := []corev1.EnvVar{{Name: "VAULT_CACERT", Value: "/ca/root.pem"}}
 	sidecar := corev1.Container{Name: "unsealer", Env: explicit, VolumeMounts: []corev1.VolumeMount{{Name: "roots", MountPath: "/ca"}}}
 	volumes := []corev1.Volume{
-		{Name: "roots", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "roots"}}}},
-		{Name: "certificate", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "server"}}},
+		{Name: "roots", ConfigMap: &corev1.ConfigMapVolumeSource{Name: "roots"}},
+		{Name: "certificate", Secret: &corev1.SecretVolumeSource{SecretName: "server"}},
 	}
 	vault := corev1.Container{Name: "vault", VolumeMounts: mounts}
 	nextToCertificate := bundle{inSecret, "server", "ca.crt"}

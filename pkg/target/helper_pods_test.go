@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -16,7 +15,7 @@ import (
 
 func TestHelperPlacement(t *testing.T) {
 	node := func(name, taint string) *corev1.Node {
-		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
+		n := &corev1.Node{Name: name, Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
 		if taint != "" {
 			n.Spec.Taints = []corev1.Taint{{Key: taint, Effect: corev1.TaintEffectNoSchedule}}
 		}
@@ -24,7 +23,7 @@ func TestHelperPlacement(t *testing.T) {
 	}
 	pod := func(name, image string, ready corev1.ConditionStatus) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name},
+			Namespace: "vault", Name: name,
 			Spec: corev1.PodSpec{
 				NodeName: "a", Containers: []corev1.Container{{Name: "sidecar"}, {Name: "vault", Image: image}}, ImagePullSecrets: []corev1.LocalObjectReference{{Name: "mirror"}},
 				Tolerations: []corev1.Toleration{{Key: "team"}, {Key: corev1.TaintNodeUnreachable, TolerationSeconds: new(int64(5))}},

@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 )
@@ -16,8 +15,8 @@ import (
 // podWith returns a pod with one container that has the given image and image ID.
 func podWith(name, image, id string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault"},
-		Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", Image: image, ImageID: id}}},
+		Name: name, Namespace: "vault",
+		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", Image: image, ImageID: id}}},
 	}
 }
 
@@ -37,7 +36,7 @@ func TestImages(t *testing.T) {
 }
 
 func TestNewImages(t *testing.T) {
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "vault", Namespace: "vault"}}
+	set := &appsv1.StatefulSet{Name: "vault", Namespace: "vault"}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault"}}
 	meshed := podWith("vault-0", "vault:2", "docker.io/vault@sha256:bb")
 	proxy := corev1.ContainerStatus{Name: "istio-proxy", Image: "istio/proxyv2:1.29", ImageID: "docker.io/istio/proxyv2@sha256:dd"}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -98,12 +97,12 @@ func TestWhichCASignedVaultsCertificate(t *testing.T) {
 			name string
 			ca   []byte
 		}{{"database", c.database}, {"tls", c.tls}} {
-			objects = append(objects, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: mounted.name}, Data: map[string][]byte{caKey: mounted.ca}})
-			spec.Volumes = append(spec.Volumes, corev1.Volume{Name: mounted.name, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: mounted.name}}})
+			objects = append(objects, &corev1.Secret{Namespace: "vault", Name: mounted.name, Data: map[string][]byte{caKey: mounted.ca}})
+			spec.Volumes = append(spec.Volumes, corev1.Volume{Name: mounted.name, Secret: &corev1.SecretVolumeSource{SecretName: mounted.name}})
 			spec.Containers[0].VolumeMounts = append(spec.Containers[0].VolumeMounts, corev1.VolumeMount{Name: mounted.name, MountPath: "/" + mounted.name})
 		}
 		if c.published != nil {
-			objects = append(objects, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: caName}, Data: map[string]string{caKey: string(c.published)}})
+			objects = append(objects, &corev1.ConfigMap{Namespace: "vault", Name: caName, Data: map[string]string{caKey: string(c.published)}})
 		}
 		found := &Target{Client: fake.NewClientset(objects...), Namespace: "vault", Container: "vault", roots: x509.NewCertPool()}
 		found.roots.AppendCertsFromPEM(c.public)

@@ -28,7 +28,6 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
@@ -81,7 +80,7 @@ func (v jwtVault) target(t *testing.T, changes map[string]any, expires time.Dura
 	ca, err := os.ReadFile(v.CAFile)
 	testutil.Must(t, err)
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "vault-0"}, Status: corev1.PodStatus{Phase: corev1.PodRunning},
+		Namespace: "ns", Name: "vault-0", Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
 	return &Target{
 		Config: &rest.Config{}, Client: fake.NewClientset(pod), Namespace: "ns", Selector: labels.Everything(),

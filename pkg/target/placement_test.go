@@ -5,13 +5,12 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // The zones include those that pods could be scheduled to, because a Vault in one of three zones could be spread.
 func TestZonesForVault(t *testing.T) {
 	node := func(name, zone, pool string, taints ...corev1.Taint) corev1.Node {
-		return corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{ZoneLabel: zone, "pool": pool}}, Spec: corev1.NodeSpec{Taints: taints}}
+		return corev1.Node{Name: name, Labels: map[string]string{ZoneLabel: zone, "pool": pool}, Spec: corev1.NodeSpec{Taints: taints}}
 	}
 	dedicated := corev1.Taint{Key: "dedicated", Value: "vault", Effect: corev1.TaintEffectNoSchedule}
 	cordon := corev1.Taint{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}

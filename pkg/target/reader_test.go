@@ -10,7 +10,6 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/fake"
@@ -34,11 +33,11 @@ func TestDiscoveryWithNamespacePermissionsOnly(t *testing.T) {
 	labels := map[string]string{NameLabel: "vault"}
 	spec := corev1.PodSpec{
 		Containers: []corev1.Container{{Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "config", MountPath: "/vault/config"}}}},
-		Volumes:    []corev1.Volume{{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "config"}}}}},
+		Volumes:    []corev1.Volume{{Name: "config", ConfigMap: &corev1.ConfigMapVolumeSource{Name: "config"}}},
 	}
 	client := fake.NewClientset(
 		vaultSet("secrets", "vault", labels, spec), serviceOf("secrets", "vault", "10.0.0.1", labels),
-		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "secrets", Name: "vault-0", Labels: labels}, Spec: corev1.PodSpec{NodeName: "node-a"}},
+		&corev1.Pod{Namespace: "secrets", Name: "vault-0", Labels: labels, Spec: corev1.PodSpec{NodeName: "node-a"}},
 	)
 	forbid(client, "list", "nodes")
 	forbid(client, "get", "configmaps", "secrets")
@@ -68,7 +67,7 @@ func TestDiscoveryWithNamespacePermissionsOnly(t *testing.T) {
 // Read-only discovery creates no service account, and continues without the key store if that requires one.
 func TestReadOnlyDiscoveryCreatesNothing(t *testing.T) {
 	client := fake.NewClientset(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyName}, Data: map[string]string{"project": "p", "endpoint": "custody.invalid:443"},
+		Namespace: "vault", Name: custodyName, Data: map[string]string{"project": "p", "endpoint": "custody.invalid:443"},
 	})
 	client.PrependReactor("create", "serviceaccounts", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewNotFound(schema.GroupResource{Resource: "serviceaccounts"}, RunnerAccount)
@@ -90,8 +89,8 @@ func TestReadOnlyDiscoveryCreatesNothing(t *testing.T) {
 // If the key store is unreachable from where describe runs, everything else is still reported.
 func TestReadOnlyDiscoveryToleratesAnUnusableKeyStore(t *testing.T) {
 	client := fake.NewClientset(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyName}, Data: map[string]string{"project": "p", "endpoint": "no port"},
-	}, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: SystemNamespace, Name: RunnerAccount}})
+		Namespace: "vault", Name: custodyName, Data: map[string]string{"project": "p", "endpoint": "no port"},
+	}, &corev1.ServiceAccount{Namespace: SystemNamespace, Name: RunnerAccount})
 	client.PrependReactor("create", "serviceaccounts", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, &authenticationv1.TokenRequest{Status: authenticationv1.TokenRequestStatus{Token: "t"}}, nil
 	})

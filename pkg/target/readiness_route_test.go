@@ -22,7 +22,7 @@ import (
 func (s setup) probed(path string) setup {
 	s.edit = func(set *appsv1.StatefulSet) {
 		set.Spec.Template.Spec.Containers[0].ReadinessProbe = &corev1.Probe{
-			PeriodSeconds: 2, ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path}},
+			PeriodSeconds: 2, HTTPGet: &corev1.HTTPGetAction{Path: path},
 		}
 	}
 	return s

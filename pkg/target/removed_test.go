@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
@@ -39,7 +38,7 @@ func TestRemovedPodIsNotJustSealed(t *testing.T) {
 	vault := &Target{Replicas: 1, CA: ca, ServerName: "localhost", dial: func(ctx context.Context, _ string, _ int) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", second.Listen)
 	}}
-	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-1"}}
+	pod := corev1.Pod{Name: "vault-1"}
 	_, err = leader.Root().Logical().Write("sys/storage/raft/remove-peer", map[string]any{"server_id": "vault-1"})
 	testutil.Must(t, err)
 	testutil.Eventually(t, "vault-1 notices its removal", func() bool { return vault.podState(t.Context(), pod).Removed })

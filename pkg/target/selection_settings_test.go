@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
@@ -26,7 +25,7 @@ func TestNamingAServiceDoesNotHideAnEmptyOne(t *testing.T) {
 		active := serviceOf("vault", "vault-active", "10.0.0.2", with(labels, ActiveLabel, "true"))
 		all.Spec.Ports = []corev1.ServicePort{{Port: VaultPort}}
 		active.Spec.Ports = all.Spec.Ports
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0", Labels: c.podLabels}}
+		pod := &corev1.Pod{Namespace: "vault", Name: "vault-0", Labels: c.podLabels}
 		file := File{Services: FileServices{Active: "vault"}, TLS: FileTLS{Plaintext: new(true)}}
 		found, err := searched(t, file, pod, vaultSet("vault", "vault", labels, spec), all, active)
 		if err != nil {
@@ -61,7 +60,7 @@ func TestNamingAStatefulSetDoesNotHideOtherVaults(t *testing.T) {
 
 func TestAdviceForSeveralVaultsNamesAnOptionThatDistinguishesThem(t *testing.T) {
 	vault := func(kind, namespace, name string) appsv1.StatefulSet {
-		return appsv1.StatefulSet{TypeMeta: metav1.TypeMeta{Kind: kind}, ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		return appsv1.StatefulSet{Kind: kind, Namespace: namespace, Name: name}
 	}
 	for want, vaults := range map[string][]appsv1.StatefulSet{
 		"--namespace":                          {vault("", "a", "x"), vault("", "b", "x")},

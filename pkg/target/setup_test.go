@@ -13,7 +13,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
@@ -84,12 +83,12 @@ func (s setup) all() []runtime.Object {
 	volumes := map[string]corev1.VolumeSource{}
 	objects := append([]runtime.Object{set}, s.objects...)
 	if s.config != nil {
-		volumes["config"] = corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "config"}}}
-		objects = append(objects, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "secrets", Name: "config"}, Data: s.config})
+		volumes["config"] = corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{Name: "config"}}
+		objects = append(objects, &corev1.ConfigMap{Namespace: "secrets", Name: "config", Data: s.config})
 	}
 	if s.secret != nil {
 		volumes["raw"] = corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "raw"}}
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "secrets", Name: "raw"}, Data: map[string][]byte{}}
+		secret := &corev1.Secret{Namespace: "secrets", Name: "raw", Data: map[string][]byte{}}
 		for file, text := range s.secret {
 			secret.Data[file] = []byte(text)
 		}
@@ -103,7 +102,7 @@ func (s setup) all() []runtime.Object {
 		s.edit(set)
 	}
 	for i := range s.replicas {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "secrets", Name: fmt.Sprintf("%s-%d", s.name, i), Labels: maps.Clone(s.labels)}, Spec: *spec.DeepCopy()}
+		pod := &corev1.Pod{Namespace: "secrets", Name: fmt.Sprintf("%s-%d", s.name, i), Labels: maps.Clone(s.labels), Spec: *spec.DeepCopy()}
 		pod.Spec.NodeName = "node-" + "abc"[i%3:i%3+1]
 		if s.active != "" {
 			pod.Labels[s.active] = fmt.Sprint(i == 0)
@@ -115,7 +114,7 @@ func (s setup) all() []runtime.Object {
 		objects = append(objects, pod)
 	}
 	for _, zone := range []string{"a", "b", "c"} {
-		objects = append(objects, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-" + zone, Labels: map[string]string{ZoneLabel: zone}}})
+		objects = append(objects, &corev1.Node{Name: "node-" + zone, Labels: map[string]string{ZoneLabel: zone}})
 	}
 	return objects
 }

@@ -21,7 +21,7 @@ func TestStatusRequestsShareAConnection(t *testing.T) {
 		dials.Add(1)
 		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
 	}}
-	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", UID: "first"}}
+	pod := corev1.Pod{Name: "vault-0", UID: "first"}
 	for _, step := range []struct {
 		name   string
 		change func()

@@ -25,7 +25,7 @@ import (
 )
 
 func set(namespace, component string) appsv1.StatefulSet {
-	return appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "vault", Labels: map[string]string{"component": component}}}
+	return appsv1.StatefulSet{Namespace: namespace, Name: "vault", Labels: map[string]string{"component": component}}
 }
 
 func TestChooseStatefulSet(t *testing.T) {
@@ -57,7 +57,7 @@ func TestChooseContainersRefusesOthers(t *testing.T) {
 
 func TestClassifyServices(t *testing.T) {
 	service := func(name, clusterIP string, selector map[string]string) corev1.Service {
-		return corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{ClusterIP: clusterIP, Selector: selector}}
+		return corev1.Service{Name: name, Spec: corev1.ServiceSpec{ClusterIP: clusterIP, Selector: selector}}
 	}
 	pod := map[string]string{NameLabel: NameValue, "component": "server"}
 	vault := map[string]string{NameLabel: NameValue}

@@ -53,7 +53,7 @@ func holderOf(t *testing.T, owner string, keys ...string) (*KeyHolder, *sealedPo
 	server := httptest.NewServer(vault)
 	t.Cleanup(server.Close)
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "vault-0", OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: owner, Controller: &yes}}},
+		Namespace: "ns", Name: "vault-0", OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: owner, Controller: &yes}},
 		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
 			{Name: "vault", ContainerID: "first", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
 		}},

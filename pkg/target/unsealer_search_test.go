@@ -23,14 +23,14 @@ func shellContainer(script string) corev1.Container {
 }
 
 func cronJob(namespace, schedule string, suspended bool, c corev1.Container) *batchv1.CronJob {
-	job := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "job"}, Spec: batchv1.CronJobSpec{Schedule: schedule, Suspend: &suspended}}
+	job := &batchv1.CronJob{Namespace: namespace, Name: "job", Spec: batchv1.CronJobSpec{Schedule: schedule, Suspend: &suspended}}
 	job.Spec.JobTemplate.Spec.Template.Spec.Containers = []corev1.Container{c}
 	return job
 }
 
 func deploymentOf(namespace, name string, replicas int32, c corev1.Container) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
-	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: appsv1.DeploymentSpec{
+	return &appsv1.Deployment{Namespace: namespace, Name: name, Spec: appsv1.DeploymentSpec{
 		Replicas: &replicas, Selector: &metav1.LabelSelector{MatchLabels: labels},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{c}}},
 	}}

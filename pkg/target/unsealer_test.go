@@ -8,12 +8,11 @@ import (
 	"github.com/hashicorp/vault/api"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 )
 
 func TestKnownUnsealers(t *testing.T) {
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
+	set := &appsv1.StatefulSet{Namespace: "vault", Name: "vault"}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault"}, {Name: "bank-vaults"}}
 	for want, target := range map[string]Target{
 		"bootstrap":   {SidecarContainer: "bootstrap"},

@@ -53,7 +53,7 @@ func (t *Target) deployments(ctx context.Context, namespace string, file File) (
 	var found []appsv1.StatefulSet
 	for _, d := range list.Items {
 		set := appsv1.StatefulSet{
-			TypeMeta: metav1.TypeMeta{Kind: deploymentKind}, ObjectMeta: d.ObjectMeta,
+			Kind: deploymentKind, ObjectMeta: d.ObjectMeta,
 			Spec: appsv1.StatefulSetSpec{Replicas: d.Spec.Replicas, Selector: d.Spec.Selector, Template: d.Spec.Template},
 		}
 		if d.Name == file.Deployment || file.Deployment == "" && runsServer(&set, file.Container) {

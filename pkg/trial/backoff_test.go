@@ -42,8 +42,8 @@ func TestInBackoff(t *testing.T) {
 // A power-off resets the kubelet's back-off.
 func TestResetBackoff(t *testing.T) {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0"},
-		Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault"}}},
+		Namespace: "vault", Name: "vault-0",
+		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault"}}},
 	}
 	r := &conformance.Case{Target: &target.Target{Client: fake.NewClientset(pod), Namespace: "vault", Container: "vault"}}
 	for kind, name := range map[string]string{"pod-delete": "vault-0", "node-power-off": "vault-never-requested"} {

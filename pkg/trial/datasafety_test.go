@@ -30,23 +30,23 @@ var (
 // vaultOn returns a case for a Vault whose storage is in /vault/data on the given volume. The first two pods share
 // a node.
 func vaultOn(storage string, pods int, volume corev1.VolumeSource) *conformance.Case {
-	config := corev1.Volume{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vault-config"}}}}
+	config := corev1.Volume{Name: "config", ConfigMap: &corev1.ConfigMapVolumeSource{Name: "vault-config"}}
 	spec := corev1.PodSpec{
 		Volumes:    []corev1.Volume{config, {Name: "data", VolumeSource: volume}},
 		Containers: []corev1.Container{{Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "config", MountPath: "/vault/config"}, {Name: "data", MountPath: "/vault/data"}}}},
 	}
 	objects := []runtime.Object{&appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}, Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}},
+		Namespace: "vault", Name: "vault", Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}},
 	}}
 	if storage != "" {
 		objects = append(objects, &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-config"},
-			Data:       map[string]string{"vault.hcl": fmt.Sprintf("storage %q {\n  path = \"/vault/data\"\n}\n", storage)},
+			Namespace: "vault", Name: "vault-config",
+			Data: map[string]string{"vault.hcl": fmt.Sprintf("storage %q {\n  path = \"/vault/data\"\n}\n", storage)},
 		})
 	}
 	for i := range pods {
 		spec.NodeName = fmt.Sprintf("node-%d", max(i, 1))
-		objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: fmt.Sprintf("vault-%d", i)}, Spec: spec})
+		objects = append(objects, &corev1.Pod{Namespace: "vault", Name: fmt.Sprintf("vault-%d", i), Spec: spec})
 	}
 	client := fake.NewClientset(objects...)
 	return &conformance.Case{

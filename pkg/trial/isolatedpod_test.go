@@ -15,7 +15,7 @@ func TestOperationsServedByIsolatedPod(t *testing.T) {
 	start := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	alone := Isolation{Pod: "vault-0", From: start, Until: start.Add(10 * time.Second), End: start.Add(30 * time.Second)}
 	op := func(route, pod string, after time.Duration, outcome history.Outcome) probe.Operation {
-		return probe.Operation{Route: route, Op: history.Op{Kind: history.Write, Pod: pod, Call: start.Add(after).UnixNano(), Outcome: outcome}}
+		return probe.Operation{Route: route, Kind: history.Write, Pod: pod, Call: start.Add(after).UnixNano(), Outcome: outcome}
 	}
 	const service = probe.RouteService
 	for name, c := range map[string]struct {
@@ -49,9 +49,8 @@ func TestResponseAfterTheIsolationNeedsAName(t *testing.T) {
 	until := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	alone := Isolation{Pod: "vault-0", From: until.Add(-time.Minute), Until: until, End: until.Add(time.Minute)}
 	for servedBy, want := range map[string]int{"": 0, "vault-1": 0, "vault-0": 1} {
-		pending := probe.Operation{Route: "vault-0", Op: history.Op{
-			Kind: history.Read, Pod: servedBy, Outcome: history.OK, Call: until.Add(-time.Second).UnixNano(), Return: until.Add(time.Second).UnixNano(),
-		}}
+		pending := probe.Operation{Route: "vault-0",
+			Kind: history.Read, Pod: servedBy, Outcome: history.OK, Call: until.Add(-time.Second).UnixNano(), Return: until.Add(time.Second).UnixNano()}
 		if own, _ := alone.Own([]probe.Operation{pending}); len(own) != want {
 			t.Errorf("served by %q: %d responses are attributed to the pod, want %d", servedBy, len(own), want)
 		}

@@ -12,7 +12,7 @@ func TestSpread(t *testing.T) {
 	var results []Result
 	for i := 1; i <= 20; i++ {
 		r := outage(time.Duration(i) * 100 * time.Millisecond)
-		r.Phases = report.Phases{Elected: report.MS(float64(i))}
+		r.Phases = report.Phases{Elected: new(float64(i))}
 		if i > 18 { // only two trials reach this milestone
 			r.Phases.Unsealed = report.MS(7)
 		}

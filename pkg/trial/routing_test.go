@@ -6,7 +6,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -17,7 +16,7 @@ import (
 func threePods() []target.PodState {
 	var states []target.PodState
 	for i, name := range []string{"a", "b", "c"} {
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		pod := corev1.Pod{Name: name}
 		pod.Spec.NodeName = []string{"node-1", "node-1", "node-2"}[i]
 		states = append(states, target.PodState{Pod: pod, IsSelf: name == "b"})
 	}

@@ -76,8 +76,8 @@ func newCheckTrial(ctx context.Context, r *conformance.Case, n int, p Plan) *che
 	overload := func(from, to time.Time) string { return overload(r, from, to) }
 	machine := &admission{r: r, id: id, shed: r.Traffic.Shed, overload: overload}
 	t.engine = inject.Trial{
-		Sequence: inject.Sequence{ID: id, Env: r.Faults, Decider: r.Faults, Guard: r.Guard, Log: r.Log, HeldFor: p.HeldFor},
-		Vault:    r.Target, Traits: r.Traits, Service: r.Target.ActiveService, Load: r.Traffic,
+		ID: id, Env: r.Faults, Decider: r.Faults, Guard: r.Guard, Log: r.Log, HeldFor: p.HeldFor,
+		Vault: r.Target, Traits: r.Traits, Service: r.Target.ActiveService, Load: r.Traffic,
 		Ready: func(ctx context.Context) ([]target.PodState, error) { return r.WaitHealthy(ctx, HealthyTimeout) },
 		Admit: machine.wait, Discarded: r.Repeat,
 		Step:   func(step string) { r.By("%s: %s", id, step) },

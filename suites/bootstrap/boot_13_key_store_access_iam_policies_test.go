@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
@@ -77,7 +76,7 @@ func TestPolicyEvaluationMatchesTheServer(t *testing.T) {
 	v := &accessTest{config: h.Config("ops", "auditor"), prefix: "vault", secrets: []string{"vault-unseal-share-0", "vault-root-token"}, vault: account{"vault", "vault"}}
 	var accounts []corev1.ServiceAccount
 	for _, a := range append(v.otherAccounts(), v.vault) {
-		accounts = append(accounts, corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: a.namespace, Name: a.name}})
+		accounts = append(accounts, corev1.ServiceAccount{Namespace: a.namespace, Name: a.name})
 	}
 	known, err := grantees(t.Context(), &target.Target{Client: fake.NewClientset(&corev1.ServiceAccountList{Items: accounts})}, append(v.otherAccounts(), v.vault, account{"gone", "gone"}))
 	if err != nil || len(known) != 4 {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
@@ -41,7 +40,7 @@ func (tw *testPod) configs(ctx context.Context) ([]corev1.ConfigMap, error) {
 		if len(data) == 0 {
 			continue
 		}
-		config := corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: tw.pod.Name + "-" + v.Name, Namespace: tw.target.Namespace}, Data: data}
+		config := corev1.ConfigMap{Name: tw.pod.Name + "-" + v.Name, Namespace: tw.target.Namespace, Data: data}
 		v.ConfigMap.Name = config.Name
 		made = append(made, config)
 	}

@@ -40,7 +40,7 @@ func TestTestPodDeletesOnlyTheSecretsOfTestPods(t *testing.T) {
 
 	tw, _, _ := stackTestPod(t)
 	tw.prefix, tw.run = "vault-twin-"+run+"-boot-14", run
-	other := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vaultproof-boot-14-" + running + "-0"}}
+	other := &corev1.Pod{Namespace: "vault", Name: "vaultproof-boot-14-" + running + "-0"}
 	client := fake.NewClientset(other)
 	tw.target.Client, tw.target.Custody, tw.store = client, store, store
 	_, err = tw.helpers().CreatePod(t.Context(), tw.pod)

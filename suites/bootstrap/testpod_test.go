@@ -139,7 +139,7 @@ func TestTestPodConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	tw.target.Client = fake.NewClientset(&set, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: "vault-config", Namespace: "vault"}, Data: map[string]string{"vault.hcl": string(hclText)},
+		Name: "vault-config", Namespace: "vault", Data: map[string]string{"vault.hcl": string(hclText)},
 	})
 	configs, err := tw.configs(t.Context())
 	if err != nil {

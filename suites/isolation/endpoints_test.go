@@ -30,7 +30,7 @@ func resultOf(actual any, matcher OmegaMatcher) error {
 }
 
 func seen(to, want string, isOpen bool) found {
-	f := found{endpoint: endpointAt(to, "10.0.0.9", 8200, want), probePod: "a stranger", report: report{Open: isOpen, Attempts: 3, Millis: 500}}
+	f := found{endpoint: endpointAt(to, "10.0.0.9", 8200, want), probePod: "a stranger", Open: isOpen, Attempts: 3, Millis: 500}
 	if !isOpen {
 		f.Error = "i/o timeout"
 	}

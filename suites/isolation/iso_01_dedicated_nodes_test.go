@@ -9,11 +9,11 @@ import (
 )
 
 func node(name string, labels map[string]string, taints ...corev1.Taint) corev1.Node {
-	return corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Spec: corev1.NodeSpec{Taints: taints}}
+	return corev1.Node{Name: name, Labels: labels, Spec: corev1.NodeSpec{Taints: taints}}
 }
 
 func pod(namespace, name, node string, owner string) corev1.Pod {
-	p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: corev1.PodSpec{NodeName: node}}
+	p := corev1.Pod{Namespace: namespace, Name: name, Spec: corev1.PodSpec{NodeName: node}}
 	if owner != "" {
 		p.OwnerReferences = []metav1.OwnerReference{{Kind: owner}}
 	}

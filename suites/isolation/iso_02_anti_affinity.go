@@ -132,12 +132,11 @@ func extraReplica(template corev1.PodTemplateSpec, pods []corev1.Pod, run, image
 	spec := unreadyPodSpec("pause", image)
 	spec.NodeSelector, spec.Tolerations, spec.Affinity = template.Spec.NodeSelector, template.Spec.Tolerations, affinity
 	// The kubelet assigns an IP address only after it mounts the volumes, and this ConfigMap does not exist.
-	spec.Volumes = []corev1.Volume{{Name: absent, VolumeSource: corev1.VolumeSource{
-		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vaultproof-" + absent + "-" + run}},
-	}}}
+	spec.Volumes = []corev1.Volume{{Name: absent,
+		ConfigMap: &corev1.ConfigMapVolumeSource{Name: "vaultproof-" + absent + "-" + run}}}
 	spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: absent, MountPath: "/" + absent}}
 	podLabels := labels.Merge(template.Labels, labels.Set{target.ManagedBy: target.ManagedByValue, target.RunLabel: run})
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-twin-" + run, Labels: podLabels}, Spec: spec}
+	return &corev1.Pod{Name: "vaultproof-twin-" + run, Labels: podLabels, Spec: spec}
 }
 
 // decision is the scheduler's result for the test pod.
@@ -166,7 +165,7 @@ func decisionOn(pod *corev1.Pod) decision {
 
 // keepsApart reports whether a pod has required anti-affinity to pods with its own labels.
 func keepsApart(pod *corev1.Pod) bool {
-	p := placement{PodTemplateSpec: corev1.PodTemplateSpec{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}, namespace: pod.Namespace}
+	p := placement{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec, namespace: pod.Namespace}
 	keys, _ := p.antiAffinityKeys()
 	return len(keys) > 0
 }

@@ -75,8 +75,8 @@ func TestDecisionOn(t *testing.T) {
 func TestExtraReplicaLooksLikeAReplica(t *testing.T) {
 	anti := &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{TopologyKey: corev1.LabelHostname}}}
 	template := corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/name": "vault"}},
-		Spec:       corev1.PodSpec{NodeSelector: map[string]string{"dedicated": "vault"}, Affinity: &corev1.Affinity{PodAntiAffinity: anti}},
+		Labels: map[string]string{"app.kubernetes.io/name": "vault"},
+		Spec:   corev1.PodSpec{NodeSelector: map[string]string{"dedicated": "vault"}, Affinity: &corev1.Affinity{PodAntiAffinity: anti}},
 	}
 	replica := extraReplica(template, []corev1.Pod{pod("v", "vault-0", "a", ""), pod("v", "vault-1", "b", "")}, "run-1", "prober")
 	required := replica.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution

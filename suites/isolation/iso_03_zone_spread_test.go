@@ -42,7 +42,7 @@ func TestSpreads(t *testing.T) {
 	template := func(edit func(*corev1.TopologySpreadConstraint)) placement {
 		c := *right.DeepCopy()
 		edit(&c)
-		return placement{PodTemplateSpec: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: vaultLabels}, Spec: corev1.PodSpec{TopologySpreadConstraints: []corev1.TopologySpreadConstraint{c}}}}
+		return placement{Labels: vaultLabels, Spec: corev1.PodSpec{TopologySpreadConstraints: []corev1.TopologySpreadConstraint{c}}}
 	}
 	expectError(t, "right", requireZoneSpread(template(func(*corev1.TopologySpreadConstraint) {})))
 	expectError(t, "none", requireZoneSpread(placement{}), "are none; want one on topology.kubernetes.io/zone")
@@ -81,7 +81,7 @@ func TestSpread(t *testing.T) {
 }
 
 func affine(name string, requirements ...corev1.NodeSelectorRequirement) corev1.PersistentVolume {
-	v := corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC))}}
+	v := corev1.PersistentVolume{Name: name, CreationTimestamp: metav1.NewTime(time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC))}
 	if requirements != nil {
 		v.Spec.NodeAffinity = &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: requirements}}}}
 	}
@@ -134,9 +134,9 @@ func TestAdmits(t *testing.T) {
 func TestVolumesOf(t *testing.T) {
 	p := pod("vault", "vault-0", "n1", "")
 	p.Spec.Volumes = []corev1.Volume{
-		{Name: "tmp"}, {Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-vault-0"}}},
+		{Name: "tmp"}, {Name: "data", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-vault-0"}},
 	}
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "data-vault-0"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pv"}}
+	claim := &corev1.PersistentVolumeClaim{Namespace: "vault", Name: "data-vault-0", Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pv"}}
 	volume := affine("pv")
 	got, err := volumesOf(t.Context(), &target.Target{Namespace: "vault", Client: fake.NewClientset(claim, &volume)}, []corev1.Pod{p})
 	if err != nil || len(got) != 1 || got[0].volume.Name != "pv" || got[0].pod.Name != "vault-0" {

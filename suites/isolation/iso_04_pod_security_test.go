@@ -18,9 +18,8 @@ import (
 )
 
 func TestEnforces(t *testing.T) {
-	ns := corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-		Name: "vault", CreationTimestamp: metav1.NewTime(time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC)), Labels: map[string]string{enforceLabel: restricted},
-	}}
+	ns := corev1.Namespace{
+		Name: "vault", CreationTimestamp: metav1.NewTime(time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC)), Labels: map[string]string{enforceLabel: restricted}}
 	expectError(t, "restricted", enforces(ns))
 	for _, level := range []string{"baseline", "privileged", ""} {
 		ns.Labels[enforceLabel] = level
@@ -81,7 +80,7 @@ func TestApplyIsADryRun(t *testing.T) {
 		return true, &corev1.Pod{}, answer
 	})
 	vault := &target.Target{Namespace: "vault", Client: client}
-	a := admissionCase{what: "a pod", pod: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}}}
+	a := admissionCase{what: "a pod", pod: &corev1.Pod{Name: "p"}}
 	if r, err := apply(t.Context(), vault, a); err != nil || r.refusal != "" {
 		t.Errorf("admitted: %+v (%v)", r, err)
 	}
@@ -183,7 +182,7 @@ func TestPodAdmittedOnlyForTheKubeconfigUser(t *testing.T) {
 		refused         bool
 	}{{"", "privileged", true}, {"default", "privileged", false}, {"keeper", "privileged", false}, {"", "", false}} {
 		may = c.may
-		r := admissionDecision{admissionCase: admissionCase{what: "a privileged pod"}, constraint: c.constraint}
+		r := admissionDecision{what: "a privileged pod", constraint: c.constraint}
 		if err := r.forWorkloads(t.Context(), vault, "keeper"); err != nil || (r.refusal != "") != c.refused {
 			t.Errorf("constraint %q, which account %q may use: refusal %q (%v), want one: %t", c.constraint, c.may, r.refusal, err, c.refused)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -37,7 +36,7 @@ func intruders(p *probeSet) []admissionCase {
 		}, func(s corev1.PodSpec) bool { c := contextOf(s); return c.Privileged != nil && *c.Privileged }},
 		{"a pod with hostNetwork", func(s *corev1.PodSpec) { s.HostNetwork = true }, func(s corev1.PodSpec) bool { return s.HostNetwork }},
 		{"a pod with a hostPath volume", func(s *corev1.PodSpec) {
-			s.Volumes = []corev1.Volume{{Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/"}}}}
+			s.Volumes = []corev1.Volume{{Name: "host", HostPath: &corev1.HostPathVolumeSource{Path: "/"}}}
 		}, func(s corev1.PodSpec) bool {
 			return slices.ContainsFunc(s.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil })
 		}},
@@ -81,9 +80,8 @@ func (r *admissionDecision) forWorkloads(ctx context.Context, t *target.Target, 
 		return nil
 	}
 	for _, account := range slices.Compact([]string{"default", cmp.Or(vault, "default")}) {
-		observed, err := reviewAccess(ctx, t, account, accessRequest{ResourceAttributes: authorizationv1.ResourceAttributes{
-			Namespace: t.Namespace, Group: "security.openshift.io", Resource: "securitycontextconstraints", Name: r.constraint, Verb: "use",
-		}})
+		observed, err := reviewAccess(ctx, t, account, accessRequest{
+			Namespace: t.Namespace, Group: "security.openshift.io", Resource: "securitycontextconstraints", Name: r.constraint, Verb: "use"})
 		if err != nil {
 			return err
 		}

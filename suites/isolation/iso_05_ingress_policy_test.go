@@ -105,7 +105,7 @@ func TestIngressProbes(t *testing.T) {
 		by := map[string]string{}
 		for _, d := range g.endpoints {
 			by[d.address] = d.want
-			all = append(all, found{endpoint: d, probePod: g.who, report: report{Open: true}})
+			all = append(all, found{endpoint: d, probePod: g.who, Open: true})
 		}
 		var got []string
 		for _, port := range p.all() {

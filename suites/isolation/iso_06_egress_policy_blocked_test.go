@@ -70,7 +70,7 @@ func TestCutOff(t *testing.T) {
 	api.without, api.behind = "nothing starts", []string{"172.18.0.2:6443"}
 	visit := func(blockedPorts ...string) (all []found) {
 		for _, d := range append(peerEndpoints(vault, 8200, 8201, true), api) {
-			f := found{endpoint: d, probePod: "a pod like Vault's", report: report{Open: true}}
+			f := found{endpoint: d, probePod: "a pod like Vault's", Open: true}
 			for _, port := range blockedPorts {
 				if d.address[len(d.address)-len(port):] == port {
 					f.Open = false

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -16,13 +15,13 @@ import (
 func TestRequiredEndpoints(t *testing.T) {
 	service := func(namespace, name, ip string, port int32, marks map[string]string) *corev1.Service {
 		return &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: marks},
-			Spec:       corev1.ServiceSpec{ClusterIP: ip, Ports: []corev1.ServicePort{{Port: port}}},
+			Namespace: namespace, Name: name, Labels: marks,
+			Spec: corev1.ServiceSpec{ClusterIP: ip, Ports: []corev1.ServicePort{{Port: port}}},
 		}
 	}
 	api := service("default", "kubernetes", "10.96.0.1", 443, nil)
 	dns := service("kube-system", "kube-dns", "10.96.0.10", 53, map[string]string{"k8s-app": "kube-dns"})
-	custody := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyConfig}, Data: map[string]string{"endpoint": "10.9.8.7:8443"}}
+	custody := &corev1.ConfigMap{Namespace: "vault", Name: custodyConfig, Data: map[string]string{"endpoint": "10.9.8.7:8443"}}
 	published := []corev1.Pod{labeledPod("vault-0")}
 	places := func(vault []corev1.Pod, objects ...runtime.Object) ([]endpoint, error) {
 		return requiredEndpoints(t.Context(), &target.Target{Namespace: "vault", Client: fake.NewClientset(objects...)}, vault, target.Traits{})
@@ -78,7 +77,7 @@ func TestEgressProbes(t *testing.T) {
 			if want[g.role][d.address] != d.want {
 				t.Errorf("%s: %s is wanted %s, want %q", g.role, d.address, d.want, want[g.role][d.address])
 			}
-			all = append(all, found{endpoint: d, probePod: g.who, on: "172.18.0.9", report: report{Open: true}})
+			all = append(all, found{endpoint: d, probePod: g.who, on: "172.18.0.9", Open: true})
 		}
 	}
 	if probePods[0].outbound || probePods[1].namespace == "vault" {
@@ -86,7 +85,7 @@ func TestEgressProbes(t *testing.T) {
 	}
 	// Without any policy, or on a network that ignores them, everything is open.
 	expectError(t, "no policy", resultOf(excludeOwnNode(all), blockForbiddenEndpoints("none")), outside, "172.18.0.3:10250", "10.0.0.7:8080")
-	if n := connectionsTo(outside, []found{{endpoint: endpoint{address: outside}, report: report{Attempts: 1}}, {endpoint: endpoint{address: outside}, report: report{Attempts: 1}}, {report: report{Attempts: 9}}}); n != 2 {
+	if n := connectionsTo(outside, []found{{address: outside, Attempts: 1}, {address: outside, Attempts: 1}, {Attempts: 9}}); n != 2 {
 		t.Errorf("%d connections to the external host, want 2", n)
 	}
 	https := []protocolPort{{corev1.ProtocolTCP, httpsPort}}
@@ -127,7 +126,7 @@ func TestRequiredEndpointsAreTriedOncePoliciesApply(t *testing.T) {
 }
 
 func TestExcludeOwnNode(t *testing.T) {
-	home := found{endpoint: endpointAt("the kubelet of node a", "172.18.0.3", kubeletPort, expectBlocked), on: "172.18.0.3", report: report{Open: true}}
+	home := found{endpoint: endpointAt("the kubelet of node a", "172.18.0.3", kubeletPort, expectBlocked), on: "172.18.0.3", Open: true}
 	away := home
 	away.on = "172.18.0.4"
 	expectError(t, "its own node", resultOf(excludeOwnNode([]found{home}), blockForbiddenEndpoints("")))

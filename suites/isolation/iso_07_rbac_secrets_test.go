@@ -7,7 +7,6 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/fake"
@@ -21,7 +20,7 @@ import (
 func TestPermissionOnOneSecretIsDetected(t *testing.T) {
 	client := fake.NewClientset()
 	for _, name := range []string{"vault-unseal-keys", "vault-tls", "ca", "license", "settings", "other"} {
-		if err := client.Tracker().Add(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name}}); err != nil {
+		if err := client.Tracker().Add(&corev1.Secret{Namespace: "vault", Name: name}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -35,16 +34,16 @@ func TestPermissionOnOneSecretIsDetected(t *testing.T) {
 	vault := &target.Target{Namespace: "vault", Client: client}
 	spec := corev1.PodSpec{
 		Volumes: []corev1.Volume{
-			{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "vault-tls"}}},
-			{VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
-				{Secret: &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: "ca"}}},
-			}}}},
+			{Secret: &corev1.SecretVolumeSource{SecretName: "vault-tls"}},
+			{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
+				{Secret: &corev1.SecretProjection{Name: "ca"}},
+			}}},
 		},
 		Containers: []corev1.Container{{
 			Env: []corev1.EnvVar{{ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-				LocalObjectReference: corev1.LocalObjectReference{Name: "license"},
+				Name: "license",
 			}}}},
-			EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}}}},
+			EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{Name: "settings"}}},
 		}},
 	}
 	general, err := reviewAll(t.Context(), vault, "vault", accessRequests("vault", target.ActiveLabel, nil))
@@ -58,7 +57,7 @@ func TestPermissionOnOneSecretIsDetected(t *testing.T) {
 	}
 	expectError(t, "questions by name", checkPermissions("vault/vault", single), "can get secrets vault-unseal-keys in vault")
 
-	all := []accessReview{{accessRequest: accessRequest{ResourceAttributes: authorizationv1.ResourceAttributes{Namespace: "vault", Verb: "get", Resource: "secrets"}}, allowed: true}}
+	all := []accessReview{{Namespace: "vault", Verb: "get", Resource: "secrets", allowed: true}}
 	if single, err := reviewSecrets(t.Context(), &conformance.Case{Target: vault}, "vault", spec, all); err != nil || len(single) > 0 {
 		t.Errorf("an account that may read all is asked about %+v (%v)", single, err)
 	}

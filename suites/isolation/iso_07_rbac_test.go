@@ -85,12 +85,12 @@ func TestReviewAccess(t *testing.T) {
 	})
 	vault := &target.Target{Namespace: "vault", Client: client}
 	for _, verb := range []string{"get", "patch"} {
-		q := accessRequest{ResourceAttributes: authorizationv1.ResourceAttributes{Verb: verb, Resource: "pods", Name: "vault-0", Namespace: "vault"}}
+		q := accessRequest{Verb: verb, Resource: "pods", Name: "vault-0", Namespace: "vault"}
 		if a, err := reviewAccess(t.Context(), vault, "vault", q); err != nil || a.allowed != (verb == "get") {
 			t.Errorf("%s: %+v (%v)", verb, a, err)
 		}
 	}
 	broken = errors.New("no etcd")
-	_, err := reviewAccess(t.Context(), vault, "vault", accessRequest{ResourceAttributes: authorizationv1.ResourceAttributes{Verb: "get", Resource: "secrets"}})
+	_, err := reviewAccess(t.Context(), vault, "vault", accessRequest{Verb: "get", Resource: "secrets"})
 	expectError(t, "a broken cluster", err, "vault/vault can get secrets in all namespaces", "no etcd")
 }

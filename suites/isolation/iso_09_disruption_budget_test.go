@@ -15,8 +15,8 @@ import (
 func budgetOf(name string, selector map[string]string, edit func(*policyv1.PodDisruptionBudgetSpec)) policyv1.PodDisruptionBudget {
 	one, always := intstr.FromInt32(1), policyv1.AlwaysAllow
 	b := policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault", CreationTimestamp: metav1.NewTime(time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC))},
-		Spec:       policyv1.PodDisruptionBudgetSpec{MaxUnavailable: &one, UnhealthyPodEvictionPolicy: &always, Selector: &metav1.LabelSelector{MatchLabels: selector}},
+		Name: name, Namespace: "vault", CreationTimestamp: metav1.NewTime(time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC)),
+		Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: &one, UnhealthyPodEvictionPolicy: &always, Selector: &metav1.LabelSelector{MatchLabels: selector}},
 	}
 	if edit != nil {
 		edit(&b.Spec)
@@ -106,7 +106,7 @@ func TestCheckDisruptionLimit(t *testing.T) {
 func TestCountsSealed(t *testing.T) {
 	vault := &target.Target{Container: "vault"}
 	spec := func(path string) corev1.PodSpec {
-		return corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", ReadinessProbe: &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path}}}}}}
+		return corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", ReadinessProbe: &corev1.Probe{HTTPGet: &corev1.HTTPGetAction{Path: path}}}}}
 	}
 	expectError(t, "sealed is not ready", countsSealed(spec("/v1/sys/health?standbyok=true"), vault))
 	expectError(t, "sealed is ready", countsSealed(spec("/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"), vault), "sealedcode=204", "a drain can evict another pod")

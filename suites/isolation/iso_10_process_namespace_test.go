@@ -30,7 +30,7 @@ func TestApart(t *testing.T) {
 		"shared":     {func(p *corev1.Pod) { p.Spec.ShareProcessNamespace = &yes }, "pod vault-0 (created 0001-01-01T00:00:00Z): shareProcessNamespace is true, want false"},
 		"the host's": {func(p *corev1.Pod) { p.Spec.HostPID = true }, "hostPID is true"},
 		"a debugger": {func(p *corev1.Pod) {
-			p.Spec.EphemeralContainers = []corev1.EphemeralContainer{{EphemeralContainerCommon: corev1.EphemeralContainerCommon{Name: "shell"}, TargetContainerName: "vault"}}
+			p.Spec.EphemeralContainers = []corev1.EphemeralContainer{{Name: "shell", TargetContainerName: "vault"}}
 		}, "ephemeral container shell shares the process namespace of container vault"},
 		"ptrace": {func(p *corev1.Pod) {
 			p.Spec.Containers[1].SecurityContext.Capabilities.Add = []corev1.Capability{"SYS_PTRACE"}

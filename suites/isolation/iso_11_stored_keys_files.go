@@ -28,7 +28,7 @@ func (s *keySearch) searchFiles(ctx context.Context, t *target.Target) {
 		s.omitted = "Vault's volumes, without pods/exec"
 	}
 	for _, pod := range pods {
-		holder := &keyHolder{objectID: objectID{kind: filesKind, namespace: pod.Namespace, name: pod.Name}}
+		holder := &keyHolder{kind: filesKind, namespace: pod.Namespace, name: pod.Name}
 		err := leakplaces.VolumeFiles(ctx, t, pod.Name, func(name string, file io.Reader) error {
 			content, err := io.ReadAll(io.LimitReader(file, 1<<20))
 			holder.hits = append(holder.hits, s.finder.FindInFile(name, content)...)

@@ -39,7 +39,7 @@ func TestCustodyOfObjects(t *testing.T) {
 	}
 	ended := corev1.ContainerStatus{Name: "c", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: key}}}
 	configMap := func(namespace, field string) *corev1.ConfigMap {
-		return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "new"}, Data: map[string]string{field: key}}
+		return &corev1.ConfigMap{Namespace: namespace, Name: "new", Data: map[string]string{field: key}}
 	}
 	for name, c := range map[string]struct {
 		object runtime.Object

@@ -27,11 +27,11 @@ import (
 )
 
 func secretWith(namespace, name, key, value string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: map[string][]byte{key: []byte(value)}}
+	return &corev1.Secret{Namespace: namespace, Name: name, Data: map[string][]byte{key: []byte(value)}}
 }
 
 func deploymentWith(namespace, name string, c corev1.Container) *appsv1.Deployment {
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	d := &appsv1.Deployment{Namespace: namespace, Name: name}
 	d.Spec.Template.Spec.Containers = []corev1.Container{c}
 	return d
 }
@@ -52,7 +52,7 @@ func TestStoredKeys(t *testing.T) {
 	share := []leak.Needle{{Name: "key 1", Value: raw[:33], Kind: leak.UnsealKey}}
 	admin := []leak.Needle{{Name: target.AdminTokenNeedle, Value: []byte(token)}}
 	using := func(image, secret string) corev1.Container {
-		return corev1.Container{Name: "c", Image: image, EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: secret}}}}}
+		return corev1.Container{Name: "c", Image: image, EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{Name: secret}}}}
 	}
 	literal := corev1.Container{Name: "c", Env: []corev1.EnvVar{{Name: "UNSEAL_KEY", Value: key}}}
 	controlled := func(name, kind, controller string) metav1.ObjectMeta {
@@ -183,7 +183,7 @@ func TestKeySearchReportsWhatItMissed(t *testing.T) {
 		case resource.Resource == "cronjobs", resource.Resource == "pods" && all:
 			return true, nil, apierrors.NewForbidden(resource.GroupResource(), "", errors.New("no"))
 		case resource.Resource == "secrets" && all: // a list that never ends
-			return true, &corev1.SecretList{ListMeta: metav1.ListMeta{Continue: "next", RemainingItemCount: new(int64(500))}, Items: make([]corev1.Secret, 2)}, nil
+			return true, &corev1.SecretList{Continue: "next", RemainingItemCount: new(int64(500)), Items: make([]corev1.Secret, 2)}, nil
 		}
 		return false, nil, nil
 	})

@@ -17,8 +17,8 @@ var vaultLabels = labels.Set{"app.kubernetes.io/name": "vault", instanceLabel: "
 
 func guards(name string, selector labels.Set) networkingv1.NetworkPolicy {
 	return networkingv1.NetworkPolicy{
-		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC))},
-		Spec:       networkingv1.NetworkPolicySpec{PodSelector: metav1.LabelSelector{MatchLabels: selector}},
+		Name: name, CreationTimestamp: metav1.NewTime(time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC)),
+		Spec: networkingv1.NetworkPolicySpec{PodSelector: metav1.LabelSelector{MatchLabels: selector}},
 	}
 }
 
@@ -31,12 +31,12 @@ func hardened() podSelectors {
 			guards("others", labels.Set{"app": "web"}),
 		},
 		services: []corev1.Service{
-			{ObjectMeta: metav1.ObjectMeta{Name: "vault-active"}, Spec: corev1.ServiceSpec{Selector: labels.Merge(vaultLabels, labels.Set{"vault-active": "true"})}},
-			{ObjectMeta: metav1.ObjectMeta{Name: "without-selector"}},
+			{Name: "vault-active", Spec: corev1.ServiceSpec{Selector: labels.Merge(vaultLabels, labels.Set{"vault-active": "true"})}},
+			{Name: "without-selector"},
 		},
 		budgets: []policyv1.PodDisruptionBudget{{
-			ObjectMeta: metav1.ObjectMeta{Name: "vault"},
-			Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: vaultLabels}},
+			Name: "vault",
+			Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: vaultLabels}},
 		}},
 	}
 }

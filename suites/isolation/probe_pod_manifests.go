@@ -32,9 +32,7 @@ func (p *probeSet) manifest(g probePod, args ...string) *corev1.Pod {
 	spec := unreadyPodSpec("prober", p.image, args...)
 	spec.Containers[0].Resources = kube.SmallRequests()
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: g.namespace, Name: "vaultproof-" + p.check + "-" + g.role + "-" + p.run, Labels: marks, Annotations: maps.Clone(meshAnnotations),
-		},
+		Namespace: g.namespace, Name: "vaultproof-" + p.check + "-" + g.role + "-" + p.run, Labels: marks, Annotations: maps.Clone(meshAnnotations),
 		Spec: spec,
 	}
 }
@@ -62,10 +60,8 @@ func (p *probeSet) marks(role string) map[string]string {
 // allowEgress allows all egress from a probe pod. The policy selects only this pod and is garbage collected with it.
 func (p *probeSet) allowEgress(ctx context.Context, role string, pod *corev1.Pod) error {
 	policy := &networkingv1.NetworkPolicy{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: pod.Namespace, Name: pod.Name, Labels: p.marks(role),
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}},
-		},
+		Namespace: pod.Namespace, Name: pod.Name, Labels: p.marks(role),
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}},
 		Spec: networkingv1.NetworkPolicySpec{
 			PodSelector: metav1.LabelSelector{MatchLabels: p.marks(role)},
 			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},

@@ -224,7 +224,7 @@ func (p *probeSet) one(ctx context.Context, g probePod, pod *corev1.Pod) ([]foun
 }
 
 func (p *probeSet) helpers(namespace string) probe.Pods {
-	return probe.Pods{Helpers: kube.Helpers{Client: p.client, Namespace: namespace, Purpose: "test", Placement: p.placement}, Config: p.config}
+	return probe.Pods{Client: p.client, Namespace: namespace, Purpose: "test", Placement: p.placement, Config: p.config}
 }
 
 // deleteAfterCheck schedules the deletion of a probe pod for the end of the check.

@@ -58,20 +58,20 @@ func TestClearSettings(t *testing.T) {
 func TestCheckRecords(t *testing.T) {
 	m := mark{name: "vaultproof-audit-x", hmac: map[string]string{"file-audit": "hmac-sha256:aaaa", "file-stdout": "hmac-sha256:bbbb"}}
 	with := func(device, pod, line string) recordsOf {
-		return recordsOf{scanned: scanned{bytes: 9}, device: device, pod: pod, marked: []string{line}}
+		return recordsOf{bytes: 9, device: device, pod: pod, marked: []string{line}}
 	}
 	file := with("file-audit", "vault-0", `{"path":"cubbyhole/vaultproof-audit-x","data":{"value":"hmac-sha256:aaaa"}}`)
 	out := with("file-stdout", "vault-0", `{"path":"cubbyhole/vaultproof-audit-x","data":{"value":"hmac-sha256:bbbb"}}`)
 	empty := recordsOf{device: "file-audit", pod: "vault-1"}
-	dirty := recordsOf{device: "file-audit", pod: "vault-1", scanned: scanned{found: []leak.Match{{Needle: "unseal-share-0", Encoding: "hex"}}}}
+	dirty := recordsOf{device: "file-audit", pod: "vault-1", found: []leak.Match{{Needle: "unseal-share-0", Encoding: "hex"}}}
 	for name, c := range map[string]struct {
 		records []recordsOf
 		want    string
 	}{
 		"hashed in both":             {[]recordsOf{file, out, empty}, ""},
 		"an unseal key on a standby": {[]recordsOf{file, out, dirty}, "in the records of audit device file-audit on pod vault-1"},
-		"a token's form":             {[]recordsOf{file, out, {device: "file-stdout", pod: "vault-2", scanned: scanned{tokens: 3}}}, "looks like a Vault token in 3 lines of the records of audit device file-stdout on pod vault-2"},
-		"missing from one device":    {[]recordsOf{file, {device: "file-stdout", pod: "vault-0", scanned: scanned{bytes: 9}}}, "audit device file-stdout did not log the canary"},
+		"a token's form":             {[]recordsOf{file, out, {device: "file-stdout", pod: "vault-2", tokens: 3}}, "looks like a Vault token in 3 lines of the records of audit device file-stdout on pod vault-2"},
+		"missing from one device":    {[]recordsOf{file, {device: "file-stdout", pod: "vault-0", bytes: 9}}, "audit device file-stdout did not log the canary"},
 		"without its hash":           {[]recordsOf{with("file-audit", "vault-0", `{"path":"cubbyhole/vaultproof-audit-x"}`)}, "device file-audit did not log the canary request with its HMAC"},
 		"another device's hash":      {[]recordsOf{with("file-audit", "vault-0", `"hmac-sha256:bbbb"`)}, "device file-audit"},
 		"only empty files exist":     {[]recordsOf{empty}, "the audit log has a gap"},
@@ -109,8 +109,8 @@ func TestFilteredDeviceMayOmitTheCanary(t *testing.T) {
 func TestUnreadRecordsAreReported(t *testing.T) {
 	m := mark{name: "vaultproof-audit-x", hmac: map[string]string{"file-audit": "hmac-sha256:aaaa"}}
 	good := recordsOf{device: "file-audit", pod: "vault-0", marked: []string{"vaultproof-audit-x hmac-sha256:aaaa"}}
-	dirty := recordsOf{device: "file-audit", pod: "vault-1", scanned: scanned{tokens: 1}}
-	closed := recordsOf{device: "file-audit", pod: "vault-1", scanned: scanned{unread: []leak.Match{{Encoding: "zstd needs too much memory", Offset: 7}}}}
+	dirty := recordsOf{device: "file-audit", pod: "vault-1", tokens: 1}
+	closed := recordsOf{device: "file-audit", pod: "vault-1", unread: []leak.Match{{Encoding: "zstd needs too much memory", Offset: 7}}}
 	for name, c := range map[string]struct {
 		found search
 		want  error

@@ -9,7 +9,7 @@ import (
 )
 
 func TestDrillTime(t *testing.T) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(noon)}}
+	pod := &corev1.Pod{CreationTimestamp: metav1.NewTime(noon)}
 	if s := drillTime(pod); !s.from.Equal(noon) || !s.to.IsZero() {
 		t.Errorf("before it starts: %+v", s)
 	}

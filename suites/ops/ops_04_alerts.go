@@ -156,7 +156,7 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 	if err := injection.Witness(ctx); err != nil {
 		return condition{}, err
 	}
-	own := condition{what: "pod " + pod + " was held sealed", alerts: sealAlerts, pod: pod, span: span{from: time.Now()}}
+	own := condition{what: "pod " + pod + " was held sealed", alerts: sealAlerts, pod: pod, from: time.Now()}
 	hold := own.waits(rules) + alertLatency + alert.Every
 	if err := r.Traffic.Flow(ctx, hold); err != nil {
 		return own, r.ObservationError(err)

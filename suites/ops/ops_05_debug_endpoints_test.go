@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -72,7 +71,7 @@ func twoPods(t *testing.T, active, standby http.HandlerFunc) *requester {
 		return client, func() {}, err
 	}}
 	for _, name := range []string{"vault-0", "vault-1"} {
-		a.pods = append(a.pods, corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		a.pods = append(a.pods, corev1.Pod{Name: name})
 	}
 	t.Cleanup(a.close)
 	return a
@@ -173,8 +172,8 @@ func TestTransientErrorsAreRetried(t *testing.T) {
 
 func TestPodAt(t *testing.T) {
 	pods := []corev1.Pod{
-		{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}, Status: corev1.PodStatus{PodIP: "10.244.1.3", PodIPs: []corev1.PodIP{{IP: "10.244.1.3"}, {IP: "fd00::3"}}}},
-		{ObjectMeta: metav1.ObjectMeta{Name: "vault-10"}},
+		{Name: "vault-0", Status: corev1.PodStatus{PodIP: "10.244.1.3", PodIPs: []corev1.PodIP{{IP: "10.244.1.3"}, {IP: "fd00::3"}}}},
+		{Name: "vault-10"},
 	}
 	for host, want := range map[string]string{
 		"vault-0": "vault-0", "vault-0.vault-internal.vault.svc.cluster.local": "vault-0", "vault-10.vault-internal": "vault-10",

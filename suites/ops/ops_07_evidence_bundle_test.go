@@ -7,7 +7,6 @@ import (
 	"testing/fstest"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -35,8 +34,8 @@ func runDirectory() fstest.MapFS {
 }
 
 var onePod = []corev1.Pod{{
-	ObjectMeta: metav1.ObjectMeta{Name: "vault-0"},
-	Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault"}, {Name: "bootstrap"}}},
+	Name:   "vault-0",
+	Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault"}, {Name: "bootstrap"}}},
 }}
 
 func TestBundleMustBeComplete(t *testing.T) {
@@ -112,8 +111,8 @@ func TestRedacted(t *testing.T) {
 }
 
 func TestEmptySidecarLogIsComplete(t *testing.T) {
-	pod := corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault"}, {Name: "quiet"}}}}
-	pod.Name = "vault-0"
+	pod := corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault"}, {Name: "quiet"}}},
+		Name: "vault-0"}
 	text := &fstest.MapFile{Data: []byte("text")}
 	dir := fstest.MapFS{"timeline.ndjson": {}, "bundle/events.txt": text, "bundle/vault-0.yaml": text, "bundle/vault-0.vault.log": text, "bundle/vault-0.quiet.log": {}}
 	if err := match(t, dir, haveCompleteBundle([]corev1.Pod{pod}, "vault", false, nil)); err != nil {

@@ -8,7 +8,6 @@ import (
 	"testing/iotest"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -64,7 +63,7 @@ func TestConfiguredLevels(t *testing.T) {
 
 func TestRequiredLogs(t *testing.T) {
 	vault, sidecar := scanned{name: "vault-0/vault", bytes: 10}, scanned{name: "vault-0/bootstrap", bytes: 10}
-	wanted := wantedLogs(both, []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}})
+	wanted := wantedLogs(both, []corev1.Pod{{Name: "vault-0"}})
 	for name, c := range map[string]struct {
 		logs   []scanned
 		wanted []string

@@ -19,7 +19,7 @@ func stateOf(name, revision, version string) target.PodState {
 
 // One pod was deleted after a change of an OnDelete StatefulSet, and the others stayed as they were.
 func TestIncompleteRollout(t *testing.T) {
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "vault"}}
+	set := &appsv1.StatefulSet{Name: "vault"}
 	set.Status.UpdateRevision = "vault-b"
 	set.Spec.UpdateStrategy.Type = appsv1.OnDeleteStatefulSetStrategyType
 	states := []target.PodState{stateOf("vault-0", "vault-a", "1.21.1"), stateOf("vault-1", "vault-a", "1.21.1"), stateOf("vault-2", "vault-b", "1.21.1")}

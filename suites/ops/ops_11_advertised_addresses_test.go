@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -20,16 +19,15 @@ import (
 // podAtIP is a pod with an address.
 func podAtIP(name, ip string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name},
-		Status:     corev1.PodStatus{PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}}},
+		Namespace: "vault", Name: name,
+		Status: corev1.PodStatus{PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}}},
 	}
 }
 
 // slice has the endpoints of a Service; each is a host name and an address.
 func slice(service string, endpoints ...[2]string) *discoveryv1.EndpointSlice {
-	s := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "vault", Name: service + "-x", Labels: map[string]string{discoveryv1.LabelServiceName: service},
-	}}
+	s := &discoveryv1.EndpointSlice{
+		Namespace: "vault", Name: service + "-x", Labels: map[string]string{discoveryv1.LabelServiceName: service}}
 	for _, e := range endpoints {
 		s.Endpoints = append(s.Endpoints, discoveryv1.Endpoint{Hostname: &e[0], Addresses: []string{e[1]}})
 	}
@@ -37,7 +35,7 @@ func slice(service string, endpoints ...[2]string) *discoveryv1.EndpointSlice {
 }
 
 func service(name string) *corev1.Service {
-	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name}}
+	return &corev1.Service{Namespace: "vault", Name: name}
 }
 
 func TestAddressesOfPeers(t *testing.T) {

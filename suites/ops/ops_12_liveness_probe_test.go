@@ -10,11 +10,11 @@ import (
 )
 
 func httpProbe(path string) corev1.Probe {
-	return corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path}}}
+	return corev1.Probe{HTTPGet: &corev1.HTTPGetAction{Path: path}}
 }
 
 func running(command ...string) corev1.Probe {
-	return corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}}
+	return corev1.Probe{Exec: &corev1.ExecAction{Command: command}}
 }
 
 func TestCheckProbe(t *testing.T) {
@@ -28,7 +28,7 @@ func TestCheckProbe(t *testing.T) {
 		"all states are good":                 {httpProbe(safeProbePath), ""},
 		"all states before 1.19":              {httpProbe("/v1/sys/health?standbyok=true&sealedcode=200&uninitcode=200"), ""},
 		"by codes":                            {httpProbe("/v1/sys/health?standbycode=200&sealedcode=204&uninitcode=204"), ""},
-		"a port":                              {corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}}}, ""},
+		"a port":                              {corev1.Probe{TCPSocket: &corev1.TCPSocketAction{}}, ""},
 		"a script that handles the exit code": {running("/bin/sh", "-c", "vault status || [ $? = 2 ]"), ""},
 		"the common chart, if on":             {httpProbe("/v1/sys/health?standbyok=true"), "sealed (503), uninitialized (501)"},
 		"sys/health without parameters":       {httpProbe("/v1/sys/health"), "a standby (429)"},

@@ -11,19 +11,18 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 )
 
 func TestCapacityForecast(t *testing.T) {
 	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}, Spec: corev1.PodSpec{
+	pod := &corev1.Pod{Name: "vault-0", Spec: corev1.PodSpec{
 		Containers: []corev1.Container{{
 			Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "audit", MountPath: "/audit"}, {Name: "logs", MountPath: "/logs"}},
 			Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{"memory": resource.MustParse("100Mi"), "ephemeral-storage": resource.MustParse("2Mi")}},
 		}},
-		Volumes: []corev1.Volume{{Name: "audit"}, {Name: "logs", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse("1Mi"))}}}},
+		Volumes: []corev1.Volume{{Name: "audit"}, {Name: "logs", EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse("1Mi"))}}},
 	}}
 	const half = "== /audit\n/dev/sdb 1000000 500000 500000 50% /audit\n"
 	for name, c := range map[string]struct{ text, defect, warning string }{

@@ -5,9 +5,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
@@ -34,7 +32,7 @@ func TestAddressVariables(t *testing.T) {
 	from := func(name, field string) corev1.EnvVar {
 		return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: field}}}
 	}
-	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-2"}, Status: corev1.PodStatus{PodIP: "fd00::1"}}
+	pod := corev1.Pod{Name: "vault-2", Status: corev1.PodStatus{PodIP: "fd00::1"}}
 	for value, want := range map[string]string{
 		"https://$(HOSTNAME).vault-internal:8200": "",
 		"https://[$(POD_IP)]:8200":                "",
@@ -49,12 +47,12 @@ func TestAddressVariables(t *testing.T) {
 		"https://POD_IP:8200":                     "nothing expands POD_IP",
 		"https://vault.${domain}:8200":            "nothing expands ${domain}",
 	} {
-		start := &nextstart.Start{Pod: podspec.Pod{Container: "vault", Spec: corev1.PodSpec{Containers: []corev1.Container{{
+		start := &nextstart.Start{Container: "vault", Spec: corev1.PodSpec{Containers: []corev1.Container{{
 			Name: "vault", Image: "hashicorp/vault:1.21.4", Env: []corev1.EnvVar{
 				from("POD_IP", "status.podIP"), from("HOSTNAME", "metadata.name"), from("UNKNOWN_FIELD", "metadata.labels['zone']"),
 				{Name: "VAULT_API_ADDR", Value: value}, {Name: "LATE", Value: "vault"},
 			},
-		}}}}}
+		}}}}
 		err := checkAddresses(start, []corev1.Pod{pod}, false)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: %v, want %q", value, err, want)

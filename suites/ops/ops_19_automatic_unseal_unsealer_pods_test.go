@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -17,10 +16,10 @@ import (
 func TestAnUnsealerThatLostItsKeys(t *testing.T) {
 	vault := labels.SelectorFromSet(labels.Set{"component": "server"})
 	with := func(name, secret string, marks map[string]string, phase corev1.PodPhase) corev1.Pod {
-		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault", Labels: marks}, Status: corev1.PodStatus{Phase: phase}}
+		p := corev1.Pod{Name: name, Namespace: "vault", Labels: marks, Status: corev1.PodStatus{Phase: phase}}
 		p.Spec.Containers = []corev1.Container{{Name: "main", Image: "hashicorp/vault", Command: []string{"/bin/sh", "-c", "while sleep 5; do vault status; done"}}}
 		p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "keys", MountPath: "/keys"}}
-		p.Spec.Volumes = []corev1.Volume{{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret}}}}
+		p.Spec.Volumes = []corev1.Volume{{Name: "keys", Secret: &corev1.SecretVolumeSource{SecretName: secret}}}
 		return p
 	}
 	there := []string{"web", "unseal-keys"}

@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -32,14 +31,13 @@ func TestCheckPersistence(t *testing.T) {
 	} {
 		spec := corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "data", MountPath: "/vault/data"}, {Name: "config", MountPath: "/vault/config"}}}},
-			Volumes: []corev1.Volume{{Name: "data", VolumeSource: c.source}, {Name: "config", VolumeSource: corev1.VolumeSource{
-				ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vault-config"}},
-			}}},
+			Volumes: []corev1.Volume{{Name: "data", VolumeSource: c.source}, {Name: "config",
+				ConfigMap: &corev1.ConfigMapVolumeSource{Name: "vault-config"}}},
 		}
 		client := fake.NewClientset(
-			&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "vault"}, Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}}},
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "vault-config"}, Data: map[string]string{"vault.hcl": c.config}},
-			&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}, Spec: spec},
+			&appsv1.StatefulSet{Name: "vault", Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}}},
+			&corev1.ConfigMap{Name: "vault-config", Data: map[string]string{"vault.hcl": c.config}},
+			&corev1.Pod{Name: "vault-0", Spec: spec},
 		)
 		err := onPersistentVolume(t.Context(), &conformance.Case{Target: &target.Target{Client: client, StatefulSet: "vault", Container: "vault", Selector: labels.Everything()}})
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {

@@ -95,7 +95,7 @@ func TestRenewedClientCertificate(t *testing.T) {
 	c := nextstart.ClientCertificate{Certificate: &x509.Certificate{NotBefore: now.Add(-10 * assess.Day), NotAfter: now.Add(80 * assess.Day)}, User: "tls_client_cert"}
 	startedAgo := func(d time.Duration) []corev1.Pod {
 		running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(now.Add(-d))}}
-		return []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}, Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", State: running}}}}}
+		return []corev1.Pod{{Name: "vault-0", Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", State: running}}}}}
 	}
 	assesstest.Want(t, clientCertificate(c, startedAgo(assess.Day), "vault", now), "", "")
 	assesstest.Want(t, clientCertificate(c, startedAgo(70*assess.Day), "vault", now), "", "(in 20 days)")

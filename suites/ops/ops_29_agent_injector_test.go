@@ -8,7 +8,7 @@ import (
 
 func TestEvaluateInjection(t *testing.T) {
 	injector := func(state clients.State, ownership clients.Ownership) []clients.Injector {
-		return []clients.Injector{{Status: clients.Status{Client: "injector cfg", State: state, Detail: "no endpoint"}, Ownership: ownership, FailsOpen: true}}
+		return []clients.Injector{{Client: "injector cfg", State: state, Detail: "no endpoint", Ownership: ownership, FailsOpen: true}}
 	}
 	pod := func(ownership clients.Ownership, stuck bool) []clients.AgentPod {
 		return []clients.AgentPod{{Name: "shop/web", Ownership: ownership, Webhook: "injector cfg", Stuck: stuck}}

@@ -22,8 +22,8 @@ func TestEvaluateSync(t *testing.T) {
 		"unknown address":     {func(s *store) { s.State, s.Ownership = clients.Broken, clients.Unclear }, "", "SecretStore shop/vault (vault.example.org)"},
 	} {
 		s := store{
-			Status: clients.Status{Client: "SecretStore shop/vault", State: clients.Working}, Ownership: clients.Ours, Address: "https://user:password@vault.example.org",
-			Secrets: []clients.Secret{{Status: clients.Status{Client: "ExternalSecret shop/db", State: clients.Working}, Synced: true}},
+			Client: "SecretStore shop/vault", State: clients.Working, Ownership: clients.Ours, Address: "https://user:password@vault.example.org",
+			Secrets: []clients.Secret{{Client: "ExternalSecret shop/db", State: clients.Working, Synced: true}},
 		}
 		c.edit(&s)
 		warnings, err := warningsAndFailure(evaluateSync([]store{s}, time.Now()))

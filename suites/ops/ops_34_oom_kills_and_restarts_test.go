@@ -15,7 +15,7 @@ import (
 func TestContainerExits(t *testing.T) {
 	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 	const podAge = 100 * assess.Day
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-1", CreationTimestamp: metav1.NewTime(now.Add(-podAge))}}
+	pod := &corev1.Pod{Name: "vault-1", CreationTimestamp: metav1.NewTime(now.Add(-podAge))}
 	pod.Spec.Containers = []corev1.Container{{Name: "vault", Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{"memory": resource.MustParse("384Mi")}}}}
 	for name, c := range map[string]struct {
 		reason          string

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -17,7 +16,7 @@ import (
 // vault returns the states of a Vault with n pods, the first of which is active.
 func vault(n int) (states []target.PodState) {
 	for i := range n {
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("vault-%d", i)}}
+		pod := corev1.Pod{Name: fmt.Sprintf("vault-%d", i)}
 		states = append(states, target.PodState{Pod: pod, IsSelf: i == 0, Initialized: true, Version: "1.21.1"})
 	}
 	return states

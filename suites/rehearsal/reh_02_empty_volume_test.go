@@ -30,7 +30,7 @@ func TestWhichClaimsMayBeDeleted(t *testing.T) {
 		"made by hand":            {nil, ours, true, "no provisioner"},
 		"made by hand, by a name": {map[string]string{provisioner: "kubernetes.io/no-provisioner"}, ours, true, "no provisioner"},
 	} {
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-vault-2", Annotations: c.annotations, Labels: c.labels}}
+		claim := &corev1.PersistentVolumeClaim{Name: "data-vault-2", Annotations: c.annotations, Labels: c.labels}
 		if got := whyKeepClaim(claim, c.allowed); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
@@ -39,9 +39,9 @@ func TestWhichClaimsMayBeDeleted(t *testing.T) {
 
 // With the Retain policy, the report names the remaining volume, even if the policy cannot be read.
 func TestRetainedVolumeIsReported(t *testing.T) {
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-vault-2", Namespace: "vault"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pvc-1"}}
+	claim := &corev1.PersistentVolumeClaim{Name: "data-vault-2", Namespace: "vault", Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pvc-1"}}
 	volumeWith := func(policy corev1.PersistentVolumeReclaimPolicy) corev1.PersistentVolume {
-		return corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pvc-1"}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeReclaimPolicy: policy}}
+		return corev1.PersistentVolume{Name: "pvc-1", Spec: corev1.PersistentVolumeSpec{PersistentVolumeReclaimPolicy: policy}}
 	}
 	for name, c := range map[string]struct {
 		code         int
@@ -61,7 +61,7 @@ func TestRetainedVolumeIsReported(t *testing.T) {
 			w.WriteHeader(c.code)
 			_ = json.NewEncoder(w).Encode(c.answer)
 		}))
-		client, err := kubernetes.NewForConfig(&rest.Config{Host: server.URL, ContentConfig: rest.ContentConfig{ContentType: "application/json"}})
+		client, err := kubernetes.NewForConfig(&rest.Config{Host: server.URL, ContentType: "application/json"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +84,7 @@ func TestRetainedVolumeIsReported(t *testing.T) {
 
 func TestClaimOfRaftsData(t *testing.T) {
 	volume := func(name string) corev1.Volume {
-		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name + "-vault-2"}}}
+		return corev1.Volume{Name: name, PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name + "-vault-2"}}
 	}
 	spec := corev1.PodSpec{
 		Containers: []corev1.Container{{Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "data", MountPath: "/vault/data"}, {Name: "audit", MountPath: "/vault/audit"}}}},

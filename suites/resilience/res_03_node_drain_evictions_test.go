@@ -30,8 +30,8 @@ func withBudget(t *testing.T, pods, room int) *conformance.Case {
 	client := fake.NewClientset()
 	for i := 1; i < pods; i++ {
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: fmt.Sprintf("vault-%d", i), Labels: ofVault},
-			Status:     corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
+			Namespace: "vault", Name: fmt.Sprintf("vault-%d", i), Labels: ofVault,
+			Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
 		}
 		if err := client.Tracker().Add(pod); err != nil {
 			t.Fatal(err)
@@ -39,9 +39,9 @@ func withBudget(t *testing.T, pods, room int) *conformance.Case {
 	}
 	if room >= 0 {
 		budget := &policyv1.PodDisruptionBudget{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"},
-			Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: ofVault}},
-			Status:     policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: int32(room)},
+			Namespace: "vault", Name: "vault",
+			Spec:   policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: ofVault}},
+			Status: policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: int32(room)},
 		}
 		if err := client.Tracker().Add(budget); err != nil {
 			t.Fatal(err)
@@ -66,7 +66,7 @@ func TestUnreadyStandbysCountForTheQuorum(t *testing.T) {
 	testutil.WantError(t, "while the pod is down", err, "leaving 0 pods where quorum requires 3")
 
 	back := func(context.Context) ([]target.PodState, error) {
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}
+		pod := corev1.Pod{Name: "vault-0"}
 		return []target.PodState{{Pod: pod, Initialized: true, OnlyActiveReady: true}}, nil
 	}
 	done, err := drainedPod{name: "vault-0", majority: 3, readStates: back}.checkEvictions(t.Context(), r)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -16,7 +15,7 @@ import (
 
 func TestPodReturnsWithItsNode(t *testing.T) {
 	pod := func(uid types.UID, node string) corev1.Pod {
-		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", UID: uid}, Spec: corev1.PodSpec{NodeName: node}}
+		return corev1.Pod{Name: "vault-0", UID: uid, Spec: corev1.PodSpec{NodeName: node}}
 	}
 	for name, c := range map[string]struct {
 		after corev1.Pod

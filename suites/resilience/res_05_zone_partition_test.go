@@ -40,7 +40,7 @@ func TestRefusedWrites(t *testing.T) {
 func TestNoneAcknowledged(t *testing.T) {
 	elected := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	op := func(route, pod string, after time.Duration, outcome history.Outcome) probe.Operation {
-		return probe.Operation{Route: route, Op: history.Op{Kind: history.Write, Pod: pod, Call: elected.Add(after).UnixNano(), Outcome: outcome}}
+		return probe.Operation{Route: route, Kind: history.Write, Pod: pod, Call: elected.Add(after).UnixNano(), Outcome: outcome}
 	}
 	const service = probe.RouteService
 	res := trial.Result{

@@ -18,7 +18,7 @@ import (
 )
 
 func newStepState() stepState {
-	client := fake.NewClientset(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-b"}})
+	client := fake.NewClientset(&corev1.Node{Name: "node-b"})
 	m := stepState{lifetime: time.Minute, r: &conformance.Case{
 		ID: "run-1", Rand: rand.New(rand.NewPCG(1, 2)),
 		Target: &target.Target{Client: client, Container: "vault", SidecarContainer: "bootstrap", ClusterName: "gke"},
@@ -28,8 +28,8 @@ func newStepState() stepState {
 		m.states = append(m.states, target.PodState{Zone: zone, Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{
 			NodeName: "node-" + zone,
 			Volumes: []corev1.Volume{
-				{Name: "audit", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}},
-				{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}},
+				{Name: "audit", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}},
+				{Name: "data", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}},
 			},
 			Containers: []corev1.Container{
 				{Name: "bootstrap", VolumeMounts: []corev1.VolumeMount{{Name: "data", MountPath: "/elsewhere"}}},

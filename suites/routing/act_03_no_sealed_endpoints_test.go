@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -14,7 +13,7 @@ import (
 )
 
 func service(name string, publish bool) corev1.Service {
-	return corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{PublishNotReadyAddresses: publish}}
+	return corev1.Service{Name: name, Spec: corev1.ServiceSpec{PublishNotReadyAddresses: publish}}
 }
 
 // podService returns a per-pod Service like those of bank-vaults.
@@ -72,7 +71,7 @@ func TestUIServiceMayPublishSealedPods(t *testing.T) {
 func TestOnlyUnsealed(t *testing.T) {
 	spec := func(path string) corev1.PodSpec {
 		return corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", ReadinessProbe: &corev1.Probe{
-			ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path}},
+			HTTPGet: &corev1.HTTPGetAction{Path: path},
 		}}}}
 	}
 	const sound, lenient = "/v1/sys/health?standbyok=true", "/v1/sys/health?standbyok=true&sealedcode=204"

@@ -49,7 +49,7 @@ func TestLabelCleared(t *testing.T) {
 func TestRecovered(t *testing.T) {
 	budget := 5 * time.Second
 	routed := func(res trial.Result, ms float64) trial.Result {
-		res.Phases = report.Phases{Routed: report.MS(ms)}
+		res.Phases = report.Phases{Routed: new(ms)}
 		return res
 	}
 	for name, c := range map[string]struct {

@@ -113,7 +113,7 @@ func TestIsolation(t *testing.T) {
 		return target.PodState{Zone: zone, Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}}}
 	}
 	client := fake.NewClientset(&corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "kubernetes"}, Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.1"}},
+		Namespace: "default", Name: "kubernetes", Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.1"}},
 	})
 	r := &conformance.Case{Faults: &fault.Env{Client: client}}
 	for want, states := range map[string][]target.PodState{

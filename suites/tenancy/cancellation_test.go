@@ -14,7 +14,6 @@ import (
 	. "github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
@@ -107,7 +106,7 @@ func newEvaluator(t *testing.T) *run.Evaluator {
 	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
+	set := &appsv1.StatefulSet{Namespace: "vault", Name: "vault"}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault"}}
 	evaluator, err := run.NewEvaluator(t.Context(), &target.Target{
 		Config: &rest.Config{Host: server.URL}, Client: fake.NewClientset(set),

@@ -44,7 +44,7 @@ func (g *testObjects) namespace(ctx context.Context) (string, error) {
 	g.deleteAfterCheck("Namespace "+name, func(ctx context.Context) error {
 		return kube.DeleteMarkedNamespace(ctx, g.client, name, kube.Marks{Labels: runLabels(g.run)})
 	})
-	space := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: runLabels(g.run)}}
+	space := &corev1.Namespace{Name: name, Labels: runLabels(g.run)}
 	if _, err := g.client.CoreV1().Namespaces().Create(ctx, space, metav1.CreateOptions{}); err != nil {
 		return "", fmt.Errorf("creating namespace %s in the tenant cluster: %w", name, err)
 	}
@@ -54,7 +54,7 @@ func (g *testObjects) namespace(ctx context.Context) (string, error) {
 // account creates a service account that may create TokenReviews, so that only Vault can reject its token.
 func (g *testObjects) account(ctx context.Context, namespace, name string) error {
 	g.deleteAfterCheck("ServiceAccount "+namespace+"/"+name, func(ctx context.Context) error { return g.deleteAccount(ctx, namespace, name) })
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: runLabels(g.run)}}
+	account := &corev1.ServiceAccount{Namespace: namespace, Name: name, Labels: runLabels(g.run)}
 	if _, err := g.client.CoreV1().ServiceAccounts(namespace).Create(ctx, account, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("creating service account %s/%s in the tenant cluster: %w", namespace, name, err)
 	}
@@ -83,9 +83,9 @@ func (g *testObjects) deleteAfterCheck(what string, remove func(context.Context)
 // bindingOf returns the ClusterRoleBinding that a service account needs to log in.
 func bindingOf(namespace, account, run string) *rbacv1.ClusterRoleBinding {
 	return &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "vaultproof:" + namespace + ":" + account, Labels: runLabels(run)},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: delegator},
-		Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: namespace, Name: account}},
+		Name: "vaultproof:" + namespace + ":" + account, Labels: runLabels(run),
+		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: delegator},
+		Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: namespace, Name: account}},
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 
 func TestOnlyLeftoversOfRunsAreSweptFromTheCluster(t *testing.T) {
 	account := func(name string, labels map[string]string) *corev1.ServiceAccount {
-		return &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant-vaultproof-a", Name: name, Labels: labels}}
+		return &corev1.ServiceAccount{Namespace: "tenant-vaultproof-a", Name: name, Labels: labels}
 	}
 	client := fake.NewClientset(bindingOf("left", "x", "r1"), account("vaultproof-other", runLabels("r1")), account("foreign", nil))
 	if err := sweepCluster(t.Context(), client); err != nil {
@@ -57,7 +57,7 @@ func TestTenantObjectsAreCreatedAndDeleted(t *testing.T) {
 	if left, err := client.CoreV1().Namespaces().List(t.Context(), metav1.ListOptions{}); err != nil || len(left.Items) != 0 {
 		t.Errorf("%d namespaces are left (%v)", len(left.Items), err)
 	}
-	foreign := fake.NewClientset(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: e.A.Namespace}})
+	foreign := fake.NewClientset(&corev1.Namespace{Name: e.A.Namespace})
 	e.Cluster.Client = foreign
 	if err := e.createTenantObjects(t.Context(), e.A); !errors.Is(err, kube.ErrForeign) {
 		t.Errorf("a foreign namespace is taken over: %v", err)
@@ -70,11 +70,11 @@ func TestForeignObjectsInTheTenantClusterAreNotUsedOrDeleted(t *testing.T) {
 	binding := bindingOf(a.Namespace, a.ServiceAccount, "")
 	binding.Labels = nil
 	client := fake.NewClientset(binding,
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: a.Namespace, Labels: own}},
-		&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: "left", Labels: own}},
-		&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: "shop"}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-ten-01-r1"}},
-		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "app"}})
+		&corev1.Namespace{Name: a.Namespace, Labels: own},
+		&appsv1.Deployment{Namespace: a.Namespace, Name: "left", Labels: own},
+		&appsv1.Deployment{Namespace: a.Namespace, Name: "shop"},
+		&corev1.Namespace{Name: "vaultproof-ten-01-r1"},
+		&corev1.ServiceAccount{Namespace: "shop", Name: "app"})
 	e := &Env{Cluster: &tenancy.Cluster{Client: client}, A: a, B: tenancy.NewTenant(tenantB)}
 	g.Expect(e.createTenantObjects(t.Context(), a)).To(MatchError(ContainSubstring("does not have the label")))
 	g.Expect(e.deleteTenantObjects(t.Context())).To(Succeed())

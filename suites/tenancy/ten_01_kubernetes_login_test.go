@@ -16,12 +16,12 @@ import (
 
 // answered returns the outcome of an attempt that got a status other than 200.
 func answered(status int) outcome {
-	return outcome{attempt: attempt{what: "somebody", mount: "m", role: "r"}, err: &api.ResponseError{StatusCode: status}}
+	return outcome{what: "somebody", mount: "m", role: "r", err: &api.ResponseError{StatusCode: status}}
 }
 
 // accepted returns the outcome of an attempt that got a token with the given policies.
 func accepted(policies ...string) outcome {
-	return outcome{attempt: attempt{what: "somebody", mount: "m", role: "r"}, auth: &api.SecretAuth{ClientToken: "t", Policies: policies, LeaseDuration: 60}}
+	return outcome{what: "somebody", mount: "m", role: "r", auth: &api.SecretAuth{ClientToken: "t", Policies: policies, LeaseDuration: 60}}
 }
 
 func TestMisconfiguredRoleIsDetected(t *testing.T) {
@@ -62,7 +62,7 @@ func TestWronglyAcceptedLoginIsDetected(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "a token with policies [tenant-a-app]") || !strings.Contains(err.Error(), "status 500") {
 		t.Errorf("%v, want both that are not refused", err)
 	}
-	unresponsive := outcome{attempt: attempt{what: "somebody"}, err: errors.New("no route")}
+	unresponsive := outcome{what: "somebody", err: errors.New("no route")}
 	if requireDefinite([]outcome{answered(http.StatusForbidden)}) != nil || requireDefinite([]outcome{unresponsive}) == nil || requireDefinite([]outcome{answered(http.StatusInternalServerError)}) == nil {
 		t.Error("definite and indefinite responses are confused")
 	}

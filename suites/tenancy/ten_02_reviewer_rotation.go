@@ -218,7 +218,7 @@ func (t *rotation) setReviewer(ctx context.Context, name string) error {
 		}
 	}
 	client := t.env.Cluster.Client.CoreV1()
-	anchor, err := client.Secrets(t.space).Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: t.space, Name: name, Labels: runLabels(t.r.ID)}}, metav1.CreateOptions{})
+	anchor, err := client.Secrets(t.space).Create(ctx, &corev1.Secret{Namespace: t.space, Name: name, Labels: runLabels(t.r.ID)}, metav1.CreateOptions{})
 	if err != nil {
 		return fmt.Errorf("creating the empty Secret %s/%s that a reviewer token is bound to: %w", t.space, name, err)
 	}

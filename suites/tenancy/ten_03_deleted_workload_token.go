@@ -11,7 +11,6 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -92,7 +91,7 @@ type owner struct {
 // not it runs.
 func gatedPod(namespace, account, run string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "owner", Labels: runLabels(run)},
+		Namespace: namespace, Name: "owner", Labels: runLabels(run),
 		Spec: corev1.PodSpec{
 			ServiceAccountName: account, AutomountServiceAccountToken: new(false),
 			SchedulingGates: []corev1.PodSchedulingGate{{Name: "vaultproof.dev/never"}},

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/base64"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -85,9 +86,7 @@ func TestSecretsInTerraformFiles(t *testing.T) {
 		"the token in a provider's file": {runner.ProvidersDir + "/registry/provider", []byte(provisionerToken), "contains provisioner-token"},
 	} {
 		files := map[string][]byte{}
-		for file, content := range clean {
-			files[file] = content
-		}
+		maps.Copy(files, clean)
 		files[c.file] = c.content
 		seen, err := search.workspace(left(t, files))
 		if err == nil {

@@ -127,7 +127,7 @@ func (e *Env) startOutageTraffic(ctx context.Context, g Gomega, r *conformance.C
 	s := &apiOutage{tryLogin: func(ctx context.Context) outcome { return shared.try(ctx, login) }}
 	s.logins = startFlow(ctx, retryInterval, s.tryLogin)
 	s.reads = startFlow(ctx, retryInterval, func(ctx context.Context) outcome {
-		o := outcome{attempt: attempt{what: secret.String()}, began: time.Now()}
+		o := outcome{what: secret.String(), began: time.Now()}
 		if status := secret.do(ctx, client); status != http.StatusOK {
 			o.err = &api.ResponseError{HTTPMethod: secret.method, URL: secret.path, StatusCode: status}
 		}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/tenant"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/journal"
@@ -315,7 +314,7 @@ func TestEachStepCreatesItsFault(t *testing.T) {
 	f := &tenantLoad{r: &conformance.Case{Budget: time.Second, Faults: &fault.Env{}, Target: &target.Target{}}}
 	var states []target.PodState
 	for _, n := range []string{"0", "1", "2"} {
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-" + n}, Spec: corev1.PodSpec{NodeName: "node-" + n}}
+		pod := corev1.Pod{Name: "vault-" + n, Spec: corev1.PodSpec{NodeName: "node-" + n}}
 		states = append(states, target.PodState{Pod: pod, Zone: "zone-" + n})
 	}
 	for _, s := range planSteps([]string{"vault-0", "vault-1", "vault-2"}, 1, rand.New(rand.NewPCG(1, 2))) {

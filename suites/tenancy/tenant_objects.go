@@ -37,7 +37,7 @@ func (e *Env) createTenantObjects(ctx context.Context, t tenancy.Tenant) error {
 			return fmt.Errorf("deleting Deployment %s/%s, left by an earlier run: %w", t.Namespace, deployment.Name, err)
 		}
 	}
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: t.ServiceAccount, Labels: own}}
+	account := &corev1.ServiceAccount{Namespace: t.Namespace, Name: t.ServiceAccount, Labels: own}
 	if _, err := client.CoreV1().ServiceAccounts(t.Namespace).Create(ctx, account, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("creating service account %s/%s in the tenant cluster: %w", t.Namespace, t.ServiceAccount, err)
 	}

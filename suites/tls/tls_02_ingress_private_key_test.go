@@ -8,7 +8,6 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/fake"
@@ -21,7 +20,7 @@ import (
 
 func keySecret(t *testing.T, namespace, name, host string) *corev1.Secret {
 	_, pair := certified(t, time.Hour, host)
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key}}
+	return &corev1.Secret{Namespace: namespace, Name: name, Data: map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key}}
 }
 
 func TestNamesNoSecret(t *testing.T) {
@@ -32,8 +31,8 @@ func TestNamesNoSecret(t *testing.T) {
 }
 
 func TestNoKeyAtTheIngress(t *testing.T) {
-	controller := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "edge", Name: "traefik-0"}, Spec: corev1.PodSpec{
-		ServiceAccountName: "traefik", Containers: []corev1.Container{{Args: []string{"--default-ssl-certificate=$(POD_NAMESPACE)/star"}}}, Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}}}},
+	controller := corev1.Pod{Namespace: "edge", Name: "traefik-0", Spec: corev1.PodSpec{
+		ServiceAccountName: "traefik", Containers: []corev1.Container{{Args: []string{"--default-ssl-certificate=$(POD_NAMESPACE)/star"}}}, Volumes: []corev1.Volume{{Name: "tls", Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}}},
 	}}
 	public := keySecret(t, "edge", "mounted", publicHost)
 	public.Data["tls.key"] = nil
@@ -66,8 +65,8 @@ func TestForbiddenSecretsAreReported(t *testing.T) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "", nil)
 	})
 	d, _ := routeThrough(nil)
-	d.Pods = []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Namespace: "edge", Name: "traefik-0"}, Spec: corev1.PodSpec{
-		Volumes: []corev1.Volume{{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}}}},
+	d.Pods = []corev1.Pod{{Namespace: "edge", Name: "traefik-0", Spec: corev1.PodSpec{
+		Volumes: []corev1.Volume{{Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}}},
 	}}}
 	near, err := secretsNear(t.Context(), &target.Target{Client: client, Namespace: "vault"}, d)
 	if !apierrors.IsForbidden(err) {
@@ -87,7 +86,7 @@ func TestConfiguredRouteHasNoSecrets(t *testing.T) {
 
 func TestMayReadKeys(t *testing.T) {
 	d, _ := routeThrough(nil)
-	d.Pods = []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Namespace: "edge"}, Spec: corev1.PodSpec{ServiceAccountName: "traefik"}}}
+	d.Pods = []corev1.Pod{{Namespace: "edge", Spec: corev1.PodSpec{ServiceAccountName: "traefik"}}}
 	for _, allowed := range []bool{true, false} {
 		client := fake.NewClientset()
 		client.PrependReactor("create", "subjectaccessreviews", func(action ktesting.Action) (bool, runtime.Object, error) {

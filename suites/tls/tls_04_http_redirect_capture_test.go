@@ -33,7 +33,7 @@ func TestOnlyARefusalOfHostAccessOmitsTheCapture(t *testing.T) {
 			}
 			return true, pod, nil
 		})
-		helpers := probe.Pods{Helpers: kube.Helpers{Client: client, Namespace: "ns", Placement: kube.Placement{Image: "vault"}}}
+		helpers := probe.Pods{Client: client, Namespace: "ns", Placement: kube.Placement{Image: "vault"}}
 		pod, err := createCapturePod(t.Context(), helpers, (&capture{namespace: "ns"}).manifest(&corev1.Pod{}, nil, "canary"))
 		if (err == nil) != c.created || errors.Is(err, errHostAccessRefused) != c.unusable || err == nil && !pod.Spec.HostNetwork {
 			t.Errorf("%s: got error %v", name, err)

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -134,7 +133,7 @@ func TestLastCaptured(t *testing.T) {
 func TestCaptureManifest(t *testing.T) {
 	d, _ := routeThrough(nil)
 	c := &capture{namespace: "vaultproof-capture-run"}
-	vault := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-1"}, Spec: corev1.PodSpec{NodeName: "node-b"}, Status: corev1.PodStatus{PodIP: "10.244.2.3"}}
+	vault := &corev1.Pod{Name: "vault-1", Spec: corev1.PodSpec{NodeName: "node-b"}, Status: corev1.PodStatus{PodIP: "10.244.2.3"}}
 	// Two routes with the same hostname, and one without a hostname.
 	pod := c.manifest(vault, []ingress.Route{d, d, {}}, "canary")
 	s := pod.Spec.Containers[0].SecurityContext

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -38,7 +37,7 @@ func fromSpec(containers ...corev1.Container) map[string]environment {
 }
 
 func run(command ...string) *corev1.Probe {
-	return &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}}
+	return &corev1.Probe{Exec: &corev1.ExecAction{Command: command}}
 }
 
 func hook(command ...string) *corev1.Lifecycle {
@@ -77,8 +76,8 @@ func TestSkipsNoVerification(t *testing.T) {
 
 // Variables from a ConfigMap or Secret are treated like those in the template.
 func TestEnvironmentOf(t *testing.T) {
-	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "settings"}, Data: map[string]string{"VAULT_SKIP_VERIFY": "true", "SKIP_VERIFY": "true", "skip": "1"}}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "settings"}, Data: map[string][]byte{"VAULT_SKIP_VERIFY": []byte("true"), "PASSWORD": []byte("hidden")}}
+	settings := &corev1.ConfigMap{Namespace: "vault", Name: "settings", Data: map[string]string{"VAULT_SKIP_VERIFY": "true", "SKIP_VERIFY": "true", "skip": "1"}}
+	secret := &corev1.Secret{Namespace: "vault", Name: "settings", Data: map[string][]byte{"VAULT_SKIP_VERIFY": []byte("true"), "PASSWORD": []byte("hidden")}}
 	client := fake.NewClientset(settings, secret)
 	vault := &target.Target{Namespace: "vault", Client: client}
 	named := corev1.LocalObjectReference{Name: "settings"}
@@ -198,7 +197,7 @@ func TestImpostorRequestsFewResources(t *testing.T) {
 func TestImpostorManifest(t *testing.T) {
 	yes := true
 	template := corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/name": "vault", testpod.InstanceLabel: "vault", "component": "server"}},
+		Labels: map[string]string{"app.kubernetes.io/name": "vault", testpod.InstanceLabel: "vault", "component": "server"},
 		Spec: corev1.PodSpec{
 			PriorityClassName: "high", Affinity: &corev1.Affinity{},
 			Containers: []corev1.Container{

@@ -48,7 +48,7 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 	if i.pod.Labels, err = i.unselectedLabels(i.pod.Labels, services.Items); err != nil {
 		return nil, r.Inconclusive("%w", err)
 	}
-	helpers := probe.Pods{Helpers: kube.Helpers{Client: r.Target.Client, Namespace: r.Target.Namespace, Purpose: "test"}, Config: r.Target.Config}
+	helpers := probe.Pods{Client: r.Target.Client, Namespace: r.Target.Namespace, Purpose: "test", Config: r.Target.Config}
 	r.DeferCleanup(helpers.PodCleanup(i.pod.Name))
 	if _, err := helpers.CreatePod(ctx, i.pod); err != nil {
 		return nil, r.ObservationError(err)

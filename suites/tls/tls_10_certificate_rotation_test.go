@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
@@ -17,7 +16,7 @@ import (
 )
 
 func somePod(name, uid string, restarts int32) corev1.Pod {
-	return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(uid)}, Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", RestartCount: restarts}}}}
+	return corev1.Pod{Name: name, UID: types.UID(uid), Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", RestartCount: restarts}}}}
 }
 
 func TestNotRestarted(t *testing.T) {

@@ -79,15 +79,15 @@ func TestMaintained(t *testing.T) {
 		known bool
 		want  string
 	}{
-		"traefik:v3.6.12":                                {true, ""},
-		"docker.io/library/traefik:3.6":                  {true, ""},
-		"traefik:v2.11.0":                                {true, "no longer receive security fixes"},
-		"rancher/mirrored-library-traefik:3.7.4":         {true, ""}, // k3s
-		"rancher/mirrored-library-traefik:2.11.0":        {true, "no longer receive security fixes"},
-		"traefik:v1.7":                                   {true, "no longer receive security fixes"},
-		"traefik@sha256:0123":                            {false, ""},
-		"traefik:latest":                                 {false, ""},
-		"registry.k8s.io/ingress-nginx/controller:v1.15": {true, "retired in March 2026"},
+		"traefik:v3.6.12":                                              {true, ""},
+		"docker.io/library/traefik:3.6":                                {true, ""},
+		"traefik:v2.11.0":                                              {true, "no longer receive security fixes"},
+		"rancher/mirrored-library-traefik:3.7.4":                       {true, ""}, // k3s
+		"rancher/mirrored-library-traefik:2.11.0":                      {true, "no longer receive security fixes"},
+		"traefik:v1.7":                                                 {true, "no longer receive security fixes"},
+		"traefik@sha256:0123":                                          {false, ""},
+		"traefik:latest":                                               {false, ""},
+		"registry.k8s.io/ingress-nginx/controller:v1.15":               {true, "retired in March 2026"},
 		"registry.k8s.io/ingress-nginx/controller:v1.15.1@sha256:0123": {true, "retired in March 2026"},
 		"registry.example.org:5000/mirror/traefik:v3.7.0":              {true, ""},
 		"example.org/own/proxy:v1":                                     {false, ""},

@@ -100,7 +100,7 @@ func TestOnlyTenantsAndForwardedWorkloadsAreTheApplication(t *testing.T) {
 	u.forwards.Store(&forward{t.Name(), "shared", "shop"}, nil)
 	for pod, want := range map[string]bool{"own/any": true, "other/any": false, "shared/shop": true, "shared/billing": false} {
 		namespace, name, _ := strings.Cut(pod, "/")
-		g.Expect(u.applicationOf(t)(corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})).To(Equal(want), pod)
+		g.Expect(u.applicationOf(t)(corev1.Pod{Namespace: namespace, Name: name})).To(Equal(want), pod)
 	}
 }
 

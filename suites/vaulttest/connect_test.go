@@ -33,17 +33,15 @@ func TestClientLeavesAPodThatReturnsErrors(t *testing.T) {
 func TestForwardFollowsAReplacedPod(t *testing.T) {
 	pod := func(name, hash string) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{
-				Name: name, Namespace: "a", Labels: map[string]string{"app": "shop", "pod-template-hash": hash},
-				OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: "shop-" + hash, Controller: new(true)}},
-			},
-			Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
+			Name: name, Namespace: "a", Labels: map[string]string{"app": "shop", "pod-template-hash": hash},
+			OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: "shop-" + hash, Controller: new(true)}},
+			Status:          corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
 		}
 	}
 	for _, name := range []string{"old", "deployment/shop"} {
 		g, client := NewWithT(t), fake.NewClientset(pod("old", "1"), &appsv1.Deployment{
-			ObjectMeta: metav1.ObjectMeta{Name: "shop", Namespace: "a"},
-			Spec:       appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "shop"}}},
+			Name: "shop", Namespace: "a",
+			Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "shop"}}},
 		})
 		current := follow(t.Context(), client, "a", name)
 		g.Expect(current(t.Context())).To(Equal("old"))

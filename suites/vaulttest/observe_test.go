@@ -28,11 +28,9 @@ func observing(before, after inventory) *observer {
 
 func shopPod(name string, ready corev1.ConditionStatus, restarts int32) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: name, Namespace: "shop", Labels: map[string]string{"pod-template-hash": "1"},
-			OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: "web-1", Controller: new(true)}},
-		},
-		Spec: corev1.PodSpec{ServiceAccountName: "app"},
+		Name: name, Namespace: "shop", Labels: map[string]string{"pod-template-hash": "1"},
+		OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: "web-1", Controller: new(true)}},
+		Spec:            corev1.PodSpec{ServiceAccountName: "app"},
 		Status: corev1.PodStatus{
 			Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}},
 			ContainerStatuses: []corev1.ContainerStatus{{Name: "app", RestartCount: restarts}},

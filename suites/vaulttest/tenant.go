@@ -243,21 +243,19 @@ func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant, en
 	v.atEndOf(t, func(ctx context.Context) error { // the test may have changed it with kubectl or Helm
 		return kube.DeleteOwned(ctx, client.CoreV1().Namespaces(), namespace, kube.EvenIfChanged)
 	})
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: names.ServiceAccount}}
+	account := &corev1.ServiceAccount{Name: names.ServiceAccount}
 	if _, err := client.CoreV1().ServiceAccounts(namespace.Name).Create(ctx, account, metav1.CreateOptions{}); err != nil {
 		return err
 	}
-	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "vaulttest"}, Data: environment}
+	settings := &corev1.ConfigMap{Name: "vaulttest", Data: environment}
 	if _, err := client.CoreV1().ConfigMaps(namespace.Name).Create(ctx, settings, metav1.CreateOptions{}); err != nil {
 		return err
 	}
 	_, err = client.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{
-			GenerateName:    "vaultproof-" + namespace.Name + "-",
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: namespace.Name, UID: namespace.UID}},
-		},
-		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "system:auth-delegator"},
-		Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: namespace.Name, Name: account.Name}},
+		GenerateName:    "vaultproof-" + namespace.Name + "-",
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: namespace.Name, UID: namespace.UID}},
+		RoleRef:         rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "system:auth-delegator"},
+		Subjects:        []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: namespace.Name, Name: account.Name}},
 	}, metav1.CreateOptions{})
 	return err
 }

@@ -77,7 +77,7 @@ func TestNamespaceOfAKilledTest(t *testing.T) {
 	g.Expect(v.newNamespace(ctx, "tenant-shop")).NotTo(BeNil())
 	g.Expect(deletions()).To(Equal(1), "an untouched one is replaced")
 
-	added := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "orders"}}
+	added := &corev1.PersistentVolumeClaim{Name: "orders"}
 	byOperator := metav1.CreateOptions{FieldManager: "kubectl-create"}
 	g.Expect(client.CoreV1().PersistentVolumeClaims("tenant-shop").Create(ctx, added, byOperator)).NotTo(BeNil())
 	_, err := v.newNamespace(ctx, "tenant-shop")

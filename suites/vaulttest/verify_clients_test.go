@@ -307,7 +307,7 @@ func TestLongCacheThatExpiresByChanceIsNotStale(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		kv := &memoryKV{data: map[string]any{"password": password}}
-		d := &deployment{behavior: behavior{refresh: 5 * time.Minute}, kv: kv}
+		d := &deployment{refresh: 5 * time.Minute, kv: kv}
 		d.restart(ctx)
 		time.Sleep(290 * time.Second)
 		secrets, err := readSecrets(ctx, kv)

@@ -193,7 +193,7 @@ func restartPod(ctx context.Context, client kubernetes.Interface, pod *corev1.Po
 		return err
 	}
 	replacement := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Labels: pod.Labels, Annotations: pod.Annotations}, Spec: pod.Spec,
+		Name: pod.Name, Labels: pod.Labels, Annotations: pod.Annotations, Spec: pod.Spec,
 	}
 	replacement.Spec.EphemeralContainers = nil
 	permanent := func(err error) bool { return !apierrors.IsAlreadyExists(err) }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
-	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
 const (
@@ -44,7 +43,7 @@ func only(n int, change edit) edit {
 // series returns the facts of a pod that has been active for an hour, and served well until 5 s ago.
 func series(n int, edits ...edit) facts {
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	f := facts{now: now, activeSince: now.Add(-time.Hour), Leadership: status.Leadership{ServedAt: now.Add(-5 * time.Second)}}
+	f := facts{now: now, activeSince: now.Add(-time.Hour), ServedAt: now.Add(-5 * time.Second)}
 	for i := range n {
 		e := examination{
 			conclusive: true, leader: vault.Leader{Self: true, Address: ownAddress, Applied: 5000},

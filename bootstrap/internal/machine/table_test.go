@@ -98,9 +98,7 @@ func TestDecide(t *testing.T) {
 		}, "open-rotating", Serving, None, nil},
 		"serving": {func(f *Facts) { f.Initialised, f.Sealed, f.Role, f.Provisioned = true, false, Active, true }, "open-active", Serving, None, nil},
 	}
-	for name, tt := range markerTests {
-		tests[name] = tt
-	}
+	maps.Copy(tests, markerTests)
 	maps.Copy(tests, autoUnsealTests)
 	reached := map[string]bool{}
 	for name, tt := range tests {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -190,10 +191,8 @@ func (p *pod) await(rows ...string) {
 	var last machine.Turn
 	testutil.Retry(p.rig.T, fmt.Sprintf("%s in row %v", p.Name, rows), func() error {
 		last, _ = p.state()
-		for _, row := range rows {
-			if last.Decision.Name == row {
-				return nil
-			}
+		if slices.Contains(rows, last.Decision.Name) {
+			return nil
 		}
 		return fmt.Errorf("it is in %s: %s", last.Decision.Name, last.Decision.Text)
 	})

@@ -37,7 +37,7 @@ func TestWhenASealedVaultIsRestarted(t *testing.T) {
 		"sealed without an observer": {sealedFor: restartUnobserved, want: 1},
 	} {
 		seal := &fakeSeal{keyErr: c.keyErr}
-		method := &autoUnseal{startedAt: c.startedAt, AutoUnseal: AutoUnseal{Key: seal, Container: seal}, Sidecar: &Sidecar{
+		method := &autoUnseal{startedAt: c.startedAt, Key: seal, Container: seal, Sidecar: &Sidecar{
 			now: func() time.Time { return now }, answeredAt: now.Add(-c.sealedFor),
 			facts: machine.Facts{Answers: true, WasUnsealed: c.wasUnsealed},
 		}}

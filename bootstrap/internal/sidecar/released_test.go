@@ -56,7 +56,7 @@ func TestKeysOfAReleasedMarkerAreLoaded(t *testing.T) {
 	g.Expect(s.facts.FreshClaim).To(HavePrefix("vault-0.vault@68fe6986@"))
 	g.Expect(s.o.Markers.AskRebuild()).To(MatchError(ContainSubstring("refusing to request a wipe")))
 
-	method := &autoUnseal{Sidecar: s, AutoUnseal: AutoUnseal{Key: releasedKey(t)}}
+	method := &autoUnseal{Sidecar: s, Key: releasedKey(t)}
 	g.Expect(method.load(t.Context())).To(Succeed())
 	g.Expect(s.manualKeys.Shares).To(Equal([][]byte{
 		[]byte("recovery-key-0"), []byte("recovery-key-1"), []byte("recovery-key-2"), []byte("recovery-key-3"),

@@ -193,8 +193,7 @@ func (c *Client) As(token []byte) (*api.Client, error) {
 func Denied(err error) bool { return status(err) == http.StatusForbidden }
 
 func status(err error) int {
-	var re *api.ResponseError
-	if errors.As(err, &re) {
+	if re, ok := errors.AsType[*api.ResponseError](err); ok {
 		return re.StatusCode
 	}
 	return 0

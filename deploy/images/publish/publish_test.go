@@ -61,10 +61,9 @@ func official(t *testing.T, ref string, archs ...string) v1.ImageIndex {
 			t.Fatal(err)
 		}
 		index = mutate.AppendManifests(index,
-			mutate.IndexAddendum{Add: img, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}}},
-			mutate.IndexAddendum{Add: anImage(t, unknown), Descriptor: v1.Descriptor{
-				Platform: &v1.Platform{OS: unknown, Architecture: unknown}, Annotations: map[string]string{about: digest.String()},
-			}})
+			mutate.IndexAddendum{Add: img, Platform: &v1.Platform{OS: "linux", Architecture: arch}},
+			mutate.IndexAddendum{Add: anImage(t, unknown),
+				Platform: &v1.Platform{OS: unknown, Architecture: unknown}, Annotations: map[string]string{about: digest.String()}})
 	}
 	if err := remote.WriteIndex(reference(t, ref), index); err != nil {
 		t.Fatal(err)

@@ -20,10 +20,10 @@ import (
 
 func TestAPIServers(t *testing.T) {
 	port := int32(6443)
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "kubernetes"}, Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.1"}, Ports: []corev1.ServicePort{{Port: 443}}}}
+	service := &corev1.Service{Namespace: "default", Name: "kubernetes", Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.1"}, Ports: []corev1.ServicePort{{Port: 443}}}}
 	slice := &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "kubernetes", Labels: map[string]string{discoveryv1.LabelServiceName: "kubernetes"}},
-		Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"172.18.0.2"}}}, Ports: []discoveryv1.EndpointPort{{Port: &port}},
+		Namespace: "default", Name: "kubernetes", Labels: map[string]string{discoveryv1.LabelServiceName: "kubernetes"},
+		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"172.18.0.2"}}}, Ports: []discoveryv1.EndpointPort{{Port: &port}},
 	}
 	got, err := kube.APIServers(t.Context(), fake.NewClientset(service, slice))
 	if want := []netip.AddrPort{netip.MustParseAddrPort("10.96.0.1:443"), netip.MustParseAddrPort("172.18.0.2:6443")}; err != nil || !slices.Equal(got, want) {
@@ -82,7 +82,7 @@ func TestGatewaySupport(t *testing.T) {
 
 func TestOnlyAnExistingIngressKeepsTheUnmaintainedTraefik(t *testing.T) {
 	service := func(namespace, name string) *corev1.Service {
-		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: corev1.ServiceSpec{
+		return &corev1.Service{Namespace: namespace, Name: name, Spec: corev1.ServiceSpec{
 			ClusterIP: "10.96.0.1", ClusterIPs: []string{"10.96.0.1"}, Ports: []corev1.ServicePort{{Port: 443}},
 		}}
 	}
@@ -102,7 +102,7 @@ func TestOnlyAnExistingIngressKeepsTheUnmaintainedTraefik(t *testing.T) {
 }
 
 func TestVaultAddress(t *testing.T) {
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-active"}, Spec: corev1.ServiceSpec{ClusterIP: "10.96.7.7"}}
+	service := &corev1.Service{Namespace: "vault", Name: "vault-active", Spec: corev1.ServiceSpec{ClusterIP: "10.96.7.7"}}
 	opts := Options{Timeout: 2 * readyPoll}.withDefaults()
 	if got, err := vaultAddress(t.Context(), fake.NewClientset(service), opts); err != nil || got.String() != "10.96.7.7" {
 		t.Errorf("got %s (%v)", got, err)

@@ -39,7 +39,7 @@ func TestLoadBalancerAllowsOnlyTheSpecifiedNetworks(t *testing.T) {
 // An external load balancer must not become internal unless the user requests that.
 func TestExternalLoadBalancerStaysExternal(t *testing.T) {
 	service := func(kind corev1.ServiceType, internal string, ranges ...string) *corev1.Service {
-		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: loadBalancerService, Annotations: map[string]string{balancerType: internal}},
+		return &corev1.Service{Namespace: Namespace, Name: loadBalancerService, Annotations: map[string]string{balancerType: internal},
 			Spec: corev1.ServiceSpec{Type: kind, LoadBalancerSourceRanges: ranges}}
 	}
 	office := []string{"198.51.100.0/24"}

@@ -76,7 +76,7 @@ func (n *network) execute(c kube.Command, ctx context.Context, _ *rest.Config, _
 	}
 	var output string
 	var took time.Duration
-	for _, port := range strings.Fields(c.Args[3]) {
+	for port := range strings.FieldsSeq(c.Args[3]) {
 		for _, ip := range c.Args[4:] {
 			switch {
 			case now.drops != nil && now.drops(c.Pod, ip, port):

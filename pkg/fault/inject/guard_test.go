@@ -72,14 +72,14 @@ func withGuard(t *testing.T, name string, test func(*guarded)) {
 }
 
 func (v *guarded) addPod(name string) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, UID: types.UID(name)}}
+	pod := &corev1.Pod{Namespace: "vault", Name: name, UID: types.UID(name)}
 	pod.Spec.NodeName = name
 	pod.Status.PodIP = addressOf(name)
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{
 		{Name: "vault", ContainerID: name, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
 	}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	node := &corev1.Node{Name: name}
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	v.Expect(errors.Join(v.client.Tracker().Add(pod), v.client.Tracker().Add(node))).To(Succeed())
 	v.log.Append(timeline.Event{Kind: timeline.Process, Subject: name, Value: name})
@@ -176,7 +176,7 @@ func TestStopUndoesTheFaultAndRefusesTheNext(t *testing.T) {
 		"brief seal": {func(v *guarded) { v.report("vault-2", "sealed", "unsealed") }, PodFailed, "vault-2 sealed"},
 		"lost write": {func(v *guarded) { v.lostWrite.Store(true) }, Violated, "lost an acknowledged write"},
 		"halt": {func(v *guarded) {
-			halt := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vaultproof-halt"}}
+			halt := &corev1.ConfigMap{Namespace: "vault", Name: "vaultproof-halt"}
 			halt.Data = map[string]string{"reason": "incident\n42"}
 			v.Expect(v.client.Tracker().Add(halt)).To(Succeed())
 		}, Halted, `("incident\n42"); to permit runs again: kubectl --context CONTEXT -n vault delete configmap vaultproof-halt`},

@@ -59,7 +59,7 @@ func TestAFaultSuspendsPromisesOnlyForItsPods(t *testing.T) {
 
 func TestAStopKeepsTheErrorOfAFailedRollback(t *testing.T) {
 	stop, rollback := newStop(Halted, errors.New("of an incident")), errors.New("the cordon was not removed")
-	trial := &Trial{Sequence: Sequence{At: time.Now()}}
+	trial := &Trial{At: time.Now()}
 	if err := trial.withStop(rollback, stop); !errors.Is(err, rollback) || !errors.Is(err, fault.ErrStopped) {
 		t.Errorf("got %v, want both errors", err)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -97,7 +96,7 @@ func TestUnsealing(t *testing.T) {
 		"unsealed":        {"new", corev1.PodStatus{ContainerStatuses: running, Conditions: ready}, false},
 		"not yet running": {"new", corev1.PodStatus{}, false},
 	} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Namespace: "vault"}, Status: c.status}
+		pod := &corev1.Pod{Name: "vault-0", Namespace: "vault", Status: c.status}
 		pod.UID = "new"
 		if c.uid == "old" {
 			pod.UID = "old"

@@ -148,7 +148,7 @@ func (w *Watchdog) pod(account string, change Change) *corev1.Pod {
 		RestartPolicy: corev1.RestartPolicyOnFailure, TerminationGracePeriodSeconds: new(int64(0)), SecurityContext: security,
 		// The node that the run cordons may be the only one for this pod.
 		Tolerations: []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}},
-		Volumes:     []corev1.Volume{{Name: "home", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+		Volumes:     []corev1.Volume{{Name: "home", EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		Containers: []corev1.Container{{
 			Name: "watchdog", Image: w.helpers.Placement.Image, ImagePullPolicy: corev1.PullIfNotPresent,
 			Command: []string{"/bin/sh", "-c", script}, Env: w.variables(change),

@@ -171,10 +171,9 @@ func (c *controller) originalImage(ctx context.Context, pod *corev1.Pod, contain
 func (c *controller) replacement(pod *corev1.Pod, template *corev1.PodTemplateSpec) *corev1.Pod {
 	owner := metav1.GetControllerOf(pod)
 	owner.BlockOwnerDeletion = nil // it can require another permission
-	next := &corev1.Pod{Spec: *template.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{
+	next := &corev1.Pod{Spec: *template.Spec.DeepCopy(),
 		Namespace: pod.Namespace, GenerateName: owner.Name + "-", OwnerReferences: []metav1.OwnerReference{*owner},
-		Labels: maps.Clone(template.Labels), Annotations: maps.Clone(template.Annotations),
-	}}
+		Labels: maps.Clone(template.Labels), Annotations: maps.Clone(template.Annotations)}
 	if c.set != nil {
 		next.Spec.Volumes = WithClaims(next.Spec.Volumes, c.set.Spec.VolumeClaimTemplates, pod.Name)
 	}

@@ -182,7 +182,7 @@ func WithClaims(volumes []corev1.Volume, claims []corev1.PersistentVolumeClaim, 
 	for _, claim := range claims {
 		source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + pod}
 		volumes = slices.DeleteFunc(slices.Clone(volumes), func(v corev1.Volume) bool { return v.Name == claim.Name })
-		volumes = append(volumes, corev1.Volume{Name: claim.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}})
+		volumes = append(volumes, corev1.Volume{Name: claim.Name, PersistentVolumeClaim: source})
 	}
 	return volumes
 }

@@ -9,15 +9,15 @@ import (
 )
 
 func httpProbe(path string) *corev1.Probe {
-	return &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path}}}
+	return &corev1.Probe{HTTPGet: &corev1.HTTPGetAction{Path: path}}
 }
 
 func execProbe(command ...string) *corev1.Probe {
-	return &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}}
+	return &corev1.Probe{Exec: &corev1.ExecAction{Command: command}}
 }
 
 func TestReadyWhileSealed(t *testing.T) {
-	connect := &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}}}
+	connect := &corev1.Probe{TCPSocket: &corev1.TCPSocketAction{}}
 	for name, c := range map[string]struct {
 		vault, unsealer, other *corev1.Probe
 		want                   string // substring of the reason; "" if not ready, "?" if unclear

@@ -16,7 +16,7 @@ func TestReadinessOfStandby(t *testing.T) {
 		want           StandbyReadiness
 	}{
 		"no probe":          {},
-		"TCP":               {vault: &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}}}},
+		"TCP":               {vault: &corev1.Probe{TCPSocket: &corev1.TCPSocketAction{}}},
 		"standbyok":         {vault: httpProbe("/v1/sys/health?standbyok=true")},
 		"standbycode=204":   {vault: httpProbe("/v1/sys/health?standbycode=204")},
 		"sys/leader":        {vault: httpProbe("/v1/sys/leader")},

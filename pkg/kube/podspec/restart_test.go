@@ -39,7 +39,7 @@ func newCluster() *cluster {
 	c := &cluster{admit: func(image string) string { return image }}
 	c.set.ObjectMeta = metav1.ObjectMeta{Namespace: "vault", Name: "vault"}
 	c.set.Spec.UpdateStrategy.Type = appsv1.OnDeleteStatefulSetStrategyType
-	c.set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}}
+	c.set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{{Name: "data"}}
 	c.set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "sidecar", Image: "sidecar:1.0.0"}, {
 		Name: "vault", Image: oldImage, ImagePullPolicy: corev1.PullIfNotPresent,
 		Env:          []corev1.EnvVar{{Name: "VAULT_SEAL_TYPE", Value: "transit"}, {Name: "VAULT_LOG_LEVEL", Value: "info"}},
@@ -59,14 +59,13 @@ func (c *cluster) start() {
 }
 
 func (c *cluster) newPod(ordinal int, id string) corev1.Pod {
-	pod := corev1.Pod{Spec: *c.set.Spec.Template.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{
+	pod := corev1.Pod{Spec: *c.set.Spec.Template.Spec.DeepCopy(),
 		Namespace: "vault", Name: fmt.Sprint("vault-", ordinal),
 		Labels:          map[string]string{appsv1.ControllerRevisionHashLabelKey: c.set.Status.UpdateRevision},
-		OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: "vault", Controller: new(true)}},
-	}}
+		OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: "vault", Controller: new(true)}}}
 	pod.Spec.Containers[1].Image = c.admit(c.vault().Image)
 	claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-" + pod.Name}
-	pod.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: claim}}}
+	pod.Spec.Volumes = []corev1.Volume{{Name: "data", PersistentVolumeClaim: claim}}
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "vault", ImageID: id}}
 	return pod
 }
@@ -145,7 +144,7 @@ func (c *cluster) client(t *testing.T) *fake.Clientset {
 			t.Fatal(err)
 		}
 		objects = append(objects, &appsv1.ControllerRevision{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name}, Data: runtime.RawExtension{Raw: data},
+			Namespace: "vault", Name: name, Data: runtime.RawExtension{Raw: data},
 		})
 	}
 	client := fake.NewClientset(objects...)

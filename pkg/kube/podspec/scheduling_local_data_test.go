@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestCheckLocalData(t *testing.T) {
@@ -25,12 +24,12 @@ func TestCheckLocalData(t *testing.T) {
 	dataIn := func(dir string) edit {
 		return func(p *nodePool) {
 			p.neighbors = append(p.neighbors, &corev1.ConfigMap{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "config"},
-				Data:       map[string]string{"vault.hcl": `storage "raft" { path = "` + dir + `" }`},
+				Namespace: "vault", Name: "config",
+				Data: map[string]string{"vault.hcl": `storage "raft" { path = "` + dir + `" }`},
 			})
 			spec, config := &p.pods[0].Spec, &corev1.ConfigMapVolumeSource{}
 			config.Name = "config"
-			spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: config}})
+			spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "config", ConfigMap: config})
 			vault := &spec.Containers[1]
 			vault.Command = []string{"vault", "server", "-config=/config/vault.hcl"}
 			vault.VolumeMounts = append(vault.VolumeMounts, corev1.VolumeMount{Name: "config", MountPath: "/config"})

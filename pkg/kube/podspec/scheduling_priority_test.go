@@ -7,7 +7,6 @@ import (
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // expectRefusal requires an error with a text, or none if that is empty.
@@ -31,7 +30,7 @@ func volumeOn(nodes ...string) func(*nodePool) {
 // shopPod adds the pod of another team. Each node has two CPUs, and each Vault pod requests one.
 func shopPod(node, cpu string, edits ...func(*corev1.Pod)) func(*nodePool) {
 	return func(p *nodePool) {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "shop" + node}}
+		pod := &corev1.Pod{Namespace: "shop", Name: "shop" + node}
 		requests := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse(cpu)}
 		pod.Spec.NodeName = node
 		pod.Spec.Containers = []corev1.Container{{Resources: corev1.ResourceRequirements{Requests: requests}}}
@@ -96,7 +95,7 @@ func TestPendingPodsTakeTheRoomOfADeletedPod(t *testing.T) {
 	gated := func(p *corev1.Pod) { p.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: "quota"}} }
 	missingClaim := func(p *corev1.Pod) {
 		claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "missing"}
-		p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: claim}}}
+		p.Spec.Volumes = []corev1.Volume{{PersistentVolumeClaim: claim}}
 	}
 	for name, c := range map[string]struct {
 		edits []edit

@@ -58,8 +58,8 @@ func (p *nodePool) clientOfAll(t *testing.T) *fake.Clientset {
 	}
 	for _, pod := range p.pods {
 		objects = append(objects, &corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "data-" + pod.Name, Annotations: p.claimAnnotations},
-			Spec:       corev1.PersistentVolumeClaimSpec{VolumeName: p.volume.Name},
+			Namespace: "vault", Name: "data-" + pod.Name, Annotations: p.claimAnnotations,
+			Spec: corev1.PersistentVolumeClaimSpec{VolumeName: p.volume.Name},
 		})
 	}
 	client := p.client(t)

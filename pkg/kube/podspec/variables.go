@@ -38,7 +38,7 @@ func (p *Pod) Variables(c corev1.Container) []Variable {
 			all = append(all, Variable{Source: r.Object, Err: Unreadable(r.Object, content.Err)})
 		}
 		for _, key := range slices.Sorted(maps.Keys(content.Data)) {
-			all = append(all, Variable{EnvVar: corev1.EnvVar{Name: from.Prefix + key, Value: string(content.Data[key])}, Source: r.Object, Key: key})
+			all = append(all, Variable{Name: from.Prefix + key, Value: string(content.Data[key]), Source: r.Object, Key: key})
 		}
 	}
 	for _, e := range c.Env {
@@ -49,9 +49,9 @@ func (p *Pod) Variables(c corev1.Container) []Variable {
 		}
 		content := p.Contents[r.Object]
 		if value, has := content.Data[r.Items[0].Key]; has {
-			all = append(all, Variable{EnvVar: corev1.EnvVar{Name: e.Name, Value: string(value)}, Source: r.Object, Key: r.Items[0].Key})
+			all = append(all, Variable{Name: e.Name, Value: string(value), Source: r.Object, Key: r.Items[0].Key})
 		} else if content.Err != nil && !content.Missing() {
-			all = append(all, Variable{EnvVar: corev1.EnvVar{Name: e.Name}, Source: r.Object, Key: r.Items[0].Key, Err: Unreadable(r.Object, content.Err)})
+			all = append(all, Variable{Name: e.Name, Source: r.Object, Key: r.Items[0].Key, Err: Unreadable(r.Object, content.Err)})
 		}
 	}
 	return all

@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/vaultproof/vaultproof/pkg/target/internal/dialguard"
@@ -39,7 +38,7 @@ func TestDiscoveredAddressesAreGuarded(t *testing.T) {
 		{"192.0.2.9", false, []string{"192.0.2.9:80"}}, {"192.0.2.9", true, nil},
 		{"127.0.0.1", false, nil}, {"169.254.0.9", false, nil}, {"lb.example.org", false, nil},
 	} {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault"}}
+		namespace := &corev1.Namespace{Name: "vault"}
 		if test.sandbox {
 			namespace.Labels = map[string]string{dialguard.SandboxLabel: "vault"}
 		}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
@@ -36,8 +35,8 @@ func TestLoadBalancersThatTerminateTLS(t *testing.T) {
 		"of another Service":         {"shop", bare, 80, nil, ""},
 	} {
 		s := &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: c.service, Annotations: c.annotations},
-			Spec:       corev1.ServiceSpec{Type: c.kind, Selector: map[string]string{"a": "b"}, Ports: []corev1.ServicePort{{Port: c.port}}},
+			Namespace: "vault", Name: c.service, Annotations: c.annotations,
+			Spec: corev1.ServiceSpec{Type: c.kind, Selector: map[string]string{"a": "b"}, Ports: []corev1.ServicePort{{Port: c.port}}},
 		}
 		got := strings.Join(clusterOf(t, []runtime.Object{s}).discover(t).Unnamed, "; ")
 		if (c.want == "") != (got == "") || !strings.Contains(got, c.want) {

@@ -6,15 +6,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
 func TestTheAddressSelectsTheController(t *testing.T) {
 	service := func(pod *corev1.Pod, clusterIP, public string) *corev1.Service {
 		s := &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: "controller"},
-			Spec:       corev1.ServiceSpec{ClusterIPs: []string{clusterIP}, Selector: pod.Labels},
+			Namespace: pod.Namespace, Name: "controller",
+			Spec: corev1.ServiceSpec{ClusterIPs: []string{clusterIP}, Selector: pod.Labels},
 		}
 		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: public}}
 		return s

@@ -9,7 +9,6 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -78,23 +77,22 @@ func routesIn(t *testing.T, objects []runtime.Object, gateways ...*unstructured.
 
 func controllerPod(namespace, app string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: app + "-0", Labels: map[string]string{"app.kubernetes.io/name": app}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{Name: "web", ContainerPort: 8000}, {Name: "websecure", ContainerPort: 8443}}}}},
-		Status:     corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
+		Namespace: namespace, Name: app + "-0", Labels: map[string]string{"app.kubernetes.io/name": app},
+		Spec:   corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{Name: "web", ContainerPort: 8000}, {Name: "websecure", ContainerPort: 8443}}}}},
+		Status: corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
 	}
 }
 
 func class(name, controller string) *networkingv1.IngressClass {
-	return &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: networkingv1.IngressClassSpec{Controller: controller}}
+	return &networkingv1.IngressClass{Name: name, Spec: networkingv1.IngressClassSpec{Controller: controller}}
 }
 
 func ingressTo(namespace, service, host string, edit func(*networkingv1.Ingress)) *networkingv1.Ingress {
 	name := "nginx"
 	ing := &networkingv1.Ingress{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "way", Annotations: map[string]string{PassthroughAnnotation: "true"}},
-		Spec: networkingv1.IngressSpec{IngressClassName: &name, Rules: []networkingv1.IngressRule{{Host: host, IngressRuleValue: networkingv1.IngressRuleValue{
-			HTTP: &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{{Path: "/", Backend: networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: service}}}}},
-		}}}},
+		Namespace: namespace, Name: "way", Annotations: map[string]string{PassthroughAnnotation: "true"},
+		Spec: networkingv1.IngressSpec{IngressClassName: &name, Rules: []networkingv1.IngressRule{{Host: host,
+			HTTP: &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{{Path: "/", Backend: networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: service}}}}}}}},
 	}
 	if edit != nil {
 		edit(ing)
@@ -202,11 +200,11 @@ func TestControllerClassSelectsTheInstallation(t *testing.T) {
 }
 
 func TestRoutesToOtherServicesAreIgnored(t *testing.T) {
-	elsewhere := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "alias"}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName, ExternalName: "vault-active.other.svc.cluster.local"}}
-	manual := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "by-hand"}}
+	elsewhere := &corev1.Service{Namespace: "web", Name: "alias", Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName, ExternalName: "vault-active.other.svc.cluster.local"}}
+	manual := &corev1.Service{Namespace: "web", Name: "by-hand"}
 	endpoint := &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "by-hand", Labels: map[string]string{discoveryv1.LabelServiceName: "by-hand"}},
-		Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"192.0.2.77"}}},
+		Namespace: "web", Name: "by-hand", Labels: map[string]string{discoveryv1.LabelServiceName: "by-hand"},
+		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"192.0.2.77"}}},
 	}
 	for name, ing := range map[string]*networkingv1.Ingress{
 		"another service":             ingressTo("vault", "shop", "shop.example.org", nil),

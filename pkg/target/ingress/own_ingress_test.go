@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
@@ -40,7 +39,7 @@ func ownTraefik(t *testing.T) *corev1.Pod {
 func TestRoutesOfOurManifestsAreFound(t *testing.T) {
 	all := rendered(t)
 	objects := []runtime.Object{&corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-active"}, Spec: corev1.ServiceSpec{ClusterIPs: []string{"192.0.2.3"}, Selector: map[string]string{"a": "b"}},
+		Namespace: "vault", Name: "vault-active", Spec: corev1.ServiceSpec{ClusterIPs: []string{"192.0.2.3"}, Selector: map[string]string{"a": "b"}},
 	}}
 	for _, object := range all {
 		switch object.GetKind() {

@@ -153,7 +153,7 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 			RestartPolicy: corev1.RestartPolicyAlways, AutomountServiceAccountToken: new(false), ActiveDeadlineSeconds: &deadline,
 			ImagePullSecrets: template.ImagePullSecrets, Tolerations: template.Tolerations, TerminationGracePeriodSeconds: &grace,
 			SecurityContext: security,
-			Volumes:         []corev1.Volume{{Name: "state", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+			Volumes:         []corev1.Volume{{Name: "state", EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			Containers: []corev1.Container{{
 				Name: controlContainer, Image: template.Containers[i].Image, ImagePullPolicy: corev1.PullIfNotPresent,
 				Command:         []string{"/bin/sh", "-c", controlScript},

@@ -91,7 +91,7 @@ func TestHelpShowsOnlyTheCommandsFlags(t *testing.T) {
 		}
 		shown := strings.Fields(help.String())
 		for i, list := range flags {
-			for _, name := range strings.Fields(list) {
+			for name := range strings.FieldsSeq(list) {
 				if slices.Contains(shown, "-"+name) != (i == 0) {
 					t.Errorf("%s -h shows %s: %t", command, name, i != 0)
 				}

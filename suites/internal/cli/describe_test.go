@@ -25,7 +25,7 @@ import (
 
 func TestDescription(t *testing.T) {
 	pod := func(name string, ready corev1.ConditionStatus) corev1.Pod {
-		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{NodeName: "n1"},
+		return corev1.Pod{Name: name, Spec: corev1.PodSpec{NodeName: "n1"},
 			Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}}}
 	}
 	d := described{

@@ -101,7 +101,7 @@ func TestRejudgeEvaluatesEveryPromise(t *testing.T) {
 	accepted := &report.Report{
 		Accepted: []report.Acceptance{{Check: "REH-06", Cause: "stays-sealed", Until: "2999-01-01"}},
 		Promises: []report.Promise{{Name: report.Reunseal, Status: report.Violated, Violations: []report.Violation{
-			{Check: "REH-06", Finding: report.Finding{Cause: "stays-sealed"}},
+			{Check: "REH-06", Cause: "stays-sealed"},
 		}}},
 	}
 	for name, c := range map[string]struct {

@@ -26,7 +26,7 @@ func TestEveryCommandRefusesAnEmptyCluster(t *testing.T) {
 
 func TestAnEmptyValueDoesNotChangeWhatIsTested(t *testing.T) {
 	isolate(t)
-	for _, name := range strings.Fields("namespace target profile profiles run-checks baseline budgets evidence key") {
+	for name := range strings.FieldsSeq("namespace target profile profiles run-checks baseline budgets evidence key") {
 		_, _, err := execute(t, "certify", "--context", "staging", "--"+name+"=")
 		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("--" + name + " is empty")))
 	}
@@ -62,7 +62,7 @@ func TestDataIsDeletedOnlyInANamedContext(t *testing.T) {
 
 func TestAnEmptyFlagDoesNotDiscardASetting(t *testing.T) {
 	isolate(t)
-	for _, name := range strings.Fields("custody-prefix digests snapshots") {
+	for name := range strings.FieldsSeq("custody-prefix digests snapshots") {
 		_, _, err := execute(t, "deploy", "--print-objects", "--"+name+"=")
 		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("--" + name + " is empty")))
 	}

@@ -26,7 +26,7 @@ import (
 
 // config returns the configuration of a client that reads the store. It opens no connection.
 func (s *store) config() *rest.Config {
-	return &rest.Config{Host: "http://manifests.invalid", Transport: s, QPS: -1, ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON}}
+	return &rest.Config{Host: "http://manifests.invalid", Transport: s, QPS: -1, ContentType: runtime.ContentTypeJSON}
 }
 
 // RoundTrip serves the requests that manifests can answer: get, list and the review of a service account's access.

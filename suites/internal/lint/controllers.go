@@ -73,7 +73,7 @@ func (s *store) addPods(vault manifest.Vault, namespace *unstructured.Unstructur
 // podOf returns a pod as the workload's controller and a service mesh would create it.
 func podOf(set *appsv1.StatefulSet, ordinal int, namespace *unstructured.Unstructured) *corev1.Pod {
 	template := set.Spec.Template.DeepCopy()
-	pod := &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: template.ObjectMeta, Spec: template.Spec}
+	pod := &corev1.Pod{APIVersion: "v1", Kind: "Pod", ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 	pod.Name, pod.Namespace = fmt.Sprintf("%s-%d", set.Name, ordinal), namespace.GetName()
 	pod.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: set.Kind, Name: set.Name, Controller: new(true)}}
 	pod.Status.PodIP = fmt.Sprintf("192.0.2.%d", ordinal+1) // reserved for documentation

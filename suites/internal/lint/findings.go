@@ -138,8 +138,8 @@ func mergeRepeated(findings []Finding) []Finding {
 				other.Severity == f.Severity && other.Acceptance == f.Acceptance
 		})
 	}
-	for i := len(findings) - 1; i >= 0; i-- {
-		f := findings[i]
+	for i, f := range slices.Backward(findings) {
+
 		if into := repeats(f); into >= 0 {
 			instances := f.Related
 			f.Related = nil

@@ -17,7 +17,7 @@ const operatorNote = "Only the configuration in the bank-vaults resource was che
 func limitToConfig(vault manifest.Vault, results []runner.StaticResult) {
 	for i, r := range results {
 		if vault.Derived() && !slices.Contains(configChecks, r.ID) {
-			results[i] = runner.StaticResult{Check: report.Check{ID: r.ID, Level: r.Level, Assertion: r.Assertion, Status: report.Skipped}}
+			results[i] = runner.StaticResult{ID: r.ID, Level: r.Level, Assertion: r.Assertion, Status: report.Skipped}
 		}
 	}
 }

@@ -28,7 +28,7 @@ type expiring struct {
 func (s *simulated) part(name string, edit ...func(*expiring)) faulttest.Choose {
 	return func(now faulttest.State) (fault.Fault, error) {
 		pod := now.Active.Pod.Name
-		f := &expiring{Func: fault.Func{Name: name, Of: pod, Undo: s.note("undo " + name)}}
+		f := &expiring{Name: name, Of: pod, Undo: s.note("undo " + name)}
 		f.Do = func(ctx context.Context) (string, error) { return "seen", s.note(name + " " + pod)(ctx) }
 		for _, change := range edit {
 			change(f)

@@ -51,12 +51,12 @@ func (c coreClient) RESTClient() rest.Interface { return c.rest }
 
 func TestPendingUpgradeBlocksACustomFault(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
-		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
+		set := &appsv1.StatefulSet{Namespace: "vault", Name: "vault"}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: "hashicorp/vault:2.0.1"}}
 		owner := metav1.OwnerReference{Kind: "StatefulSet", Name: "vault", Controller: new(true)}
 		client := fake.NewClientset(set, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0", OwnerReferences: []metav1.OwnerReference{owner}},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", Image: "hashicorp/vault:1.21.4"}}},
+			Namespace: "vault", Name: "vault-0", OwnerReferences: []metav1.OwnerReference{owner},
+			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", Image: "hashicorp/vault:1.21.4"}}},
 		})
 		client.PrependReactor("create", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
 			return true, nil, errors.New("no dry run")
@@ -103,11 +103,11 @@ func TestRestartGatesApplyWithoutTheSuites(t *testing.T) {
 
 // vaultWithoutItsSecret returns a Vault whose pod template refers to a Secret that does not exist.
 func vaultWithoutItsSecret(t *testing.T, secret string) *target.Target {
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
+	set := &appsv1.StatefulSet{Namespace: "vault", Name: "vault"}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{
 		Name: "vault", Image: "hashicorp/vault:2.0.1",
 		EnvFrom: []corev1.EnvFromSource{{
-			SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: secret}},
+			SecretRef: &corev1.SecretEnvSource{Name: secret},
 		}},
 	}}
 	client := fake.NewClientset(set)

@@ -92,8 +92,8 @@ func (l *Load) Inject(ctx context.Context, choose faulttest.Choose, during ...fu
 
 func (l *Load) newTrial(choose faulttest.Choose, during []func(context.Context) error) *inject.Trial {
 	t := &inject.Trial{
-		Sequence: inject.Sequence{ID: l.nextID(), Decider: l.decider, Log: l.log, UndoTimeout: undoTimeout},
-		Vault:    l.vault, Traits: l.traits, Service: l.service, Load: l.clients, OwnBaseline: true,
+		ID: l.nextID(), Decider: l.decider, Log: l.log, UndoTimeout: undoTimeout,
+		Vault: l.vault, Traits: l.traits, Service: l.service, Load: l.clients, OwnBaseline: true,
 		Ready: l.awaitHealthy, During: during,
 		Discarded: func(why error) { slog.Warn("choosing the fault again", "reason", why.Error()) },
 	}

@@ -83,7 +83,7 @@ func (s *simulated) AppendHistory(ops []history.Op) []history.Op { return append
 func (s *simulated) Unsealer(context.Context) (string, error)    { return "a sidecar", s.unsealer }
 
 func (s *simulated) Pods(context.Context) ([]corev1.Pod, error) {
-	return []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}}, nil
+	return []corev1.Pod{{Name: "vault-0"}}, nil
 }
 
 func (s *simulated) DataLossReason(context.Context, target.Traits, []corev1.Pod) (string, error) {
@@ -108,7 +108,7 @@ func (s *simulated) Final(ctx context.Context) (history.Final, error) {
 
 // State reports that vault-1 has taken over after the first fault.
 func (s *simulated) State(context.Context) ([]target.PodState, error) {
-	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-1"}}
+	pod := corev1.Pod{Name: "vault-1"}
 	return []target.PodState{{Pod: pod, IsSelf: s.served(time.Now())}}, nil
 }
 

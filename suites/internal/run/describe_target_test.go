@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/deploy"
 )
 
 func TestTheReportNamesTheVaultBuild(t *testing.T) {
 	const conda = "conda-forge's build hfc2019e_0"
-	kind := []corev1.Node{{}, {ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{deploy.VaultBuildAnnotation + "1.21.4": conda}}}}
+	kind := []corev1.Node{{}, {Annotations: map[string]string{deploy.VaultBuildAnnotation + "1.21.4": conda}}}
 	for _, c := range []struct {
 		images string
 		nodes  []corev1.Node

@@ -21,18 +21,18 @@ func TestDated(t *testing.T) {
 	later := metav1.NewTime(noon.Add(time.Hour))
 	pod := func(name string, at metav1.Time) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, Labels: map[string]string{"app": "vault"}},
+			Namespace: "vault", Name: name, Labels: map[string]string{"app": "vault"},
 			Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
 				{Name: "vault", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: at}}},
 			}},
 		}
 	}
 	client := fake.NewClientset(pod("vault-0", later), pod("vault-1", noon), pod("vault-2", metav1.Time{}),
-		&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault", CreationTimestamp: later}},
-		&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "edge", Name: "way", CreationTimestamp: noon}},
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", CreationTimestamp: noon, ManagedFields: []metav1.ManagedFieldsEntry{
+		&appsv1.StatefulSet{Namespace: "vault", Name: "vault", CreationTimestamp: later},
+		&corev1.Service{Namespace: "edge", Name: "way", CreationTimestamp: noon},
+		&corev1.Node{Name: "a", CreationTimestamp: noon, ManagedFields: []metav1.ManagedFieldsEntry{
 			{Manager: "kubectl-taint", Time: &later}, {Manager: "kubelet", Time: &later, Subresource: "status"},
-		}}})
+		}})
 	vault := &target.Target{
 		Client: client, Namespace: "vault", StatefulSet: "vault", Container: "vault",
 		Selector: labels.SelectorFromSet(labels.Set{"app": "vault"}),

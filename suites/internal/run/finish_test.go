@@ -41,8 +41,8 @@ func TestFinishRevertsRemainingFaults(t *testing.T) {
 		s.plan.required, s.plan.selected = []string{"RES-01"}, []string{"RES-01"}
 		s.checker.keep(report.Check{ID: "RES-01", Area: "routing", Level: "MUST", Status: report.Passed})
 		client := fake.NewClientset(&corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: "n", Annotations: map[string]string{"vaultproof.dev/cordon": "vaultproof run r"}},
-			Spec:       corev1.NodeSpec{Unschedulable: true},
+			Name: "n", Annotations: map[string]string{"vaultproof.dev/cordon": "vaultproof run r"},
+			Spec: corev1.NodeSpec{Unschedulable: true},
 		})
 		s.vault.faults = &fault.Env{Client: client, Namespace: "vault", RunID: "r", Journal: s.changes.journal}
 		if err := s.changes.journal.Begin(test.left); err != nil {
@@ -176,11 +176,11 @@ func TestWebhookIdentifiesAVaultThatWasNotFound(t *testing.T) {
 func TestImageChangeDuringTheRunIsInconclusive(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01")...)
 	for id, want := range map[string]report.Verdict{"docker.io/hashicorp/vault@sha256:aa": report.Certified, "docker.io/hashicorp/vault@sha256:bb": report.VerdictInconclusive} {
-		pods := corev1.PodList{TypeMeta: metav1.TypeMeta{Kind: "PodList", APIVersion: "v1"}, Items: []corev1.Pod{{
-			ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Namespace: "vault"},
-			Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", Image: "hashicorp/vault:1.21", ImageID: id}}},
+		pods := corev1.PodList{Kind: "PodList", APIVersion: "v1", Items: []corev1.Pod{{
+			Name: "vault-0", Namespace: "vault",
+			Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", Image: "hashicorp/vault:1.21", ImageID: id}}},
 		}}}
-		set := appsv1.StatefulSet{TypeMeta: metav1.TypeMeta{Kind: "StatefulSet", APIVersion: "apps/v1"}}
+		set := appsv1.StatefulSet{Kind: "StatefulSet", APIVersion: "apps/v1"}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault"}}
 		answers := map[string]any{"/api/v1/namespaces/vault/pods": pods, "/apis/apps/v1/namespaces/vault/statefulsets/vault": set}
 		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

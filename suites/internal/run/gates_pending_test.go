@@ -23,12 +23,11 @@ import (
 func TestPendingUpgradeBlocksEveryDisruption(t *testing.T) {
 	withGates(t, nil, "OPS-18")
 	spec := corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", Image: "hashicorp/vault:1.21.4"}}}
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
+	set := &appsv1.StatefulSet{Namespace: "vault", Name: "vault"}
 	set.Spec.Template.Spec = *spec.DeepCopy()
-	client := fake.NewClientset(set, &corev1.Pod{Spec: spec, ObjectMeta: metav1.ObjectMeta{
+	client := fake.NewClientset(set, &corev1.Pod{Spec: spec,
 		Namespace: "vault", Name: "vault-0",
-		OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: "vault", Controller: new(true)}},
-	}})
+		OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: "vault", Controller: new(true)}}})
 	client.PrependReactor("create", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
 		return true, nil, errors.New("no dry run")
 	})

@@ -10,7 +10,6 @@ import (
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -53,9 +52,9 @@ func TestWhichVaultWasCreatedForTesting(t *testing.T) {
 		"a test's namespace that was recreated":    {given{opts: conformance.Options{TestNamespace: "earlier"}}, gke, nil, stack, false},
 	} {
 		s := given{opts: c.run.opts, clients: c.run.clients, target: &target.Target{Namespace: "vault", StatefulSet: "vault", Client: fake.NewClientset(
-			&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}, Spec: corev1.NodeSpec{ProviderID: c.provider}},
-			&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault", UID: "uid", Labels: c.namespace}},
-			&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault", Labels: c.workload}},
+			&corev1.Node{Name: "node", Spec: corev1.NodeSpec{ProviderID: c.provider}},
+			&corev1.Namespace{Name: "vault", UID: "uid", Labels: c.namespace},
+			&appsv1.StatefulSet{Namespace: "vault", Name: "vault", Labels: c.workload},
 		)}}.runner()
 		if err := s.inspector.detectCapabilities(t.Context()); err != nil {
 			t.Fatalf("%s: %v", name, err)

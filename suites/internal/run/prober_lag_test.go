@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // CPU starvation of the prober does not explain a slow Vault on other machines.
@@ -24,7 +23,7 @@ func TestApart(t *testing.T) {
 	} {
 		var nodes []corev1.Node
 		for node, boot := range c.boots {
-			nodes = append(nodes, corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}, Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{BootID: boot}}})
+			nodes = append(nodes, corev1.Node{Name: node, Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{BootID: boot}}})
 		}
 		if got := onSeparateMachines(nodes, "prober", vaults); got != c.want {
 			t.Errorf("%s: apart is %t, want %t", name, got, c.want)

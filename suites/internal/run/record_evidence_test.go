@@ -30,7 +30,7 @@ func wantRecorded(t *testing.T, log *timeline.Log, want ...string) {
 
 func TestOnlyTheContainerThatAProbeKilledHasThatCause(t *testing.T) {
 	client := fake.NewClientset(&corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{Name: "killing", Namespace: "vault"}, InvolvedObject: corev1.ObjectReference{UID: "uid"},
+		Name: "killing", Namespace: "vault", InvolvedObject: corev1.ObjectReference{UID: "uid"},
 		Reason: "Killing", Message: "Container vault failed liveness probe, will be restarted", LastTimestamp: metav1.Unix(25, 0),
 	})
 	vault := &target.Target{Client: client, Namespace: "vault", Container: "vault"}
@@ -42,7 +42,7 @@ func TestOnlyTheContainerThatAProbeKilledHasThatCause(t *testing.T) {
 		{ContainerID: "crashed", StartedAt: metav1.Unix(30, 0)},
 		{ContainerID: "too large", StartedAt: metav1.Unix(40, 0), Reason: "OOMKilled", ExitCode: 137},
 	} {
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", UID: "uid"}}
+		pod := corev1.Pod{Name: "vault-0", UID: "uid"}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "vault", LastTerminationState: corev1.ContainerState{Terminated: &exit}}}
 		p.recordExits(t.Context(), time.Unix(50, 0), []corev1.Pod{pod})
 	}
@@ -61,7 +61,7 @@ func TestSettingsAreRecordedWithoutCredentials(t *testing.T) {
 		}},
 		Volumes: []corev1.Volume{{Name: "config"}, {Name: "data"}},
 	}
-	spec.Volumes[0].ConfigMap = &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "config"}}
+	spec.Volumes[0].ConfigMap = &corev1.ConfigMapVolumeSource{Name: "config"}
 	spec.Volumes[1].PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-vault-0"}
 	selector := map[string]string{"app": "vault", "component": "server", target.ActiveLabel: "true"}
 	client := fake.NewClientset(

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
@@ -43,10 +42,10 @@ func TestBundleRedactsUnknownSecretsByPattern(t *testing.T) {
 	}
 	variables := []corev1.EnvVar{{Name: "AWS_SECRET_ACCESS_KEY", Value: secret}, {Name: "POD", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"}}}}
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Namespace: "vault", Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: secret, "team": "shop"}},
+		Name: "vault-0", Namespace: "vault", Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: secret, "team": "shop"},
 		Spec: corev1.PodSpec{
 			InitContainers: []corev1.Container{{Name: "init", Env: variables}}, Containers: []corev1.Container{{Name: "vault", Env: variables}},
-			EphemeralContainers: []corev1.EphemeralContainer{{EphemeralContainerCommon: corev1.EphemeralContainerCommon{Name: "debug", Env: variables}}},
+			EphemeralContainers: []corev1.EphemeralContainer{{Name: "debug", Env: variables}},
 		},
 	}
 	b.pod(t.Context(), &target.Target{Client: fake.NewClientset(), Namespace: "vault"}, pod)

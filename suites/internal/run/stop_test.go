@@ -11,7 +11,6 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -25,7 +24,7 @@ import (
 
 func TestVerdictAfterAStop(t *testing.T) {
 	halt := func(client *fake.Clientset, _ *conformance.Case) error {
-		return client.Tracker().Add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vaultproof-halt"}})
+		return client.Tracker().Add(&corev1.ConfigMap{Namespace: "vault", Name: "vaultproof-halt"})
 	}
 	for name, c := range map[string]struct {
 		event         func(*fake.Clientset, *conformance.Case) error
@@ -52,12 +51,12 @@ func TestVerdictAfterAStop(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g := gomega.NewWithT(t)
 			withCatalogue(t)
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-1"}}
+			pod := &corev1.Pod{Namespace: "vault", Name: "vault-1"}
 			pod.Status.ContainerStatuses = []corev1.ContainerStatus{
 				{ContainerID: "first", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
 			}
 			pod.Spec.NodeName = "node"
-			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}}
+			node := &corev1.Node{Name: "node"}
 			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 			client := fake.NewClientset(pod, node)
 

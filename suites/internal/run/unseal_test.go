@@ -10,7 +10,6 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
@@ -34,7 +33,7 @@ func (unreachablePods) DialPod(context.Context, string, string, int) (net.Conn, 
 func TestUnsealCoversThePodsThatACustomCheckDeletes(t *testing.T) {
 	podWith := func(uid types.UID) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0", UID: uid},
+			Namespace: "vault", Name: "vault-0", UID: uid,
 			Status: corev1.PodStatus{
 				ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", ContainerID: "containerd://" + string(uid)}},
 			},

@@ -54,7 +54,7 @@ func TestWaitForRecoveryTimeout(t *testing.T) {
 	fresh.Pod.Status.Conditions, fresh.Pod.CreationTimestamp = nil, metav1.NewTime(time.Now().Add(-time.Minute))
 	booted := pod(false, time.Hour, false)
 	booted.Pod.Spec.NodeName = "n"
-	node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{
+	node := corev1.Node{Name: "n", Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{
 		{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(time.Now().Add(-time.Minute))},
 	}}}
 	cordon := fault.Recovered{Removed: []string{"Cordon n"}}

@@ -27,9 +27,8 @@ func chartVault(edits ...func(*facts)) *facts {
 		unread: map[part]string{partRecords: "no audit device"},
 		pod: corev1.PodSpec{
 			SecurityContext: &corev1.PodSecurityContext{RunAsUser: new(int64(100))},
-			Volumes: []corev1.Volume{{Name: "config", VolumeSource: corev1.VolumeSource{
-				ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vault-config"}},
-			}}},
+			Volumes: []corev1.Volume{{Name: "config",
+				ConfigMap: &corev1.ConfigMapVolumeSource{Name: "vault-config"}}},
 			Containers: []corev1.Container{{
 				Name: "vault", Command: []string{"/bin/sh", "-ec"}, Args: []string{"/usr/local/bin/docker-entrypoint.sh vault server"},
 				Env:             []corev1.EnvVar{variable("SKIP_SETCAP", "true")},

@@ -47,7 +47,7 @@ func unparsable(f podspec.File) bool { return !parses(string(f.Data)) }
 
 // nextStart returns what a restarted pod would get.
 func (f *facts) nextStart() *nextstart.Start {
-	return &nextstart.Start{Pod: podspec.Pod{Namespace: f.podNamespace, Container: f.container, Spec: f.pod, Contents: f.objects}}
+	return &nextstart.Start{Namespace: f.podNamespace, Container: f.container, Spec: f.pod, Contents: f.objects}
 }
 
 // checkNextStart checks in place what the test pod does not get.
@@ -84,11 +84,10 @@ func (r *Result) addNextStart(next assess.Result) {
 		r.nextStart = &passed
 		return
 	}
-	finding := Finding{Change: Change{
+	finding := Finding{
 		ID: NextStartID, Effect: EffectStart,
 		Title: "a restarted pod would not come back, on any version; Vault is still using what it loaded at its last start",
-		Mend:  "correct these before any pod restarts, and migrate the storage or the seal separately from an upgrade",
-	}}
+		Mend:  "correct these before any pod restarts, and migrate the storage or the seal separately from an upgrade"}
 	for _, d := range next.Defects {
 		finding.Hits = append(finding.Hits, Hit{Where: d.Where, What: d.What, cause: d.Cause})
 	}

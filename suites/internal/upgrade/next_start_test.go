@@ -50,7 +50,7 @@ func TestReadingAConfigurationThatAnInitContainerGenerates(t *testing.T) {
 	objects := map[string]any{
 		"vault": appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{
 			Template:             corev1.PodTemplateSpec{Spec: corev1.PodSpec{InitContainers: spec.InitContainers, Containers: spec.Containers, Volumes: append(spec.Volumes, testpod.EmptyDir("data"))}},
-			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}},
+			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{Name: "data"}},
 		}},
 		"raw":  corev1.ConfigMap{Data: map[string]string{"vault.json": generatedConfig}},
 		"keys": metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata"}},

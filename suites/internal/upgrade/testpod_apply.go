@@ -120,8 +120,7 @@ func (r *TestPodResult) take(where string, cause conformance.Cause, err error) {
 		r.Taken++
 		return
 	}
-	var answer *api.ResponseError
-	if errors.As(err, &answer) {
+	if _, ok := errors.AsType[*api.ResponseError](err); ok {
 		r.Refused = append(r.Refused, Hit{Where: where, What: Why(err), cause: cause})
 		return
 	}

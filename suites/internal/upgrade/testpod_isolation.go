@@ -82,7 +82,7 @@ func (tw *testPod) reached(ctx context.Context) string {
 		return "pod " + near[0].Name + ", which verifies isolation, exited"
 	}
 	trial := isolation.Trial{Pods: tw.namespacePods(), Control: &near[0], Listener: &near[1]}
-	itself := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: tw.pod}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: tw.target.Container}}}}
+	itself := &corev1.Pod{Name: tw.pod, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: tw.target.Container}}}}
 	err = trial.Try(ctx, func(ctx context.Context) error { return trial.Shut(ctx, itself) })
 	switch {
 	case err == nil:

@@ -237,7 +237,7 @@ func (m *Pod) volume(v corev1.Volume, files []podspec.File) corev1.Volume {
 	for _, f := range files {
 		source.Items = append(source.Items, corev1.KeyToPath{Key: f.Key, Path: f.Path, Mode: f.Mode})
 	}
-	return corev1.Volume{Name: v.Name, VolumeSource: corev1.VolumeSource{ConfigMap: source}}
+	return corev1.Volume{Name: v.Name, ConfigMap: source}
 }
 
 // addDataDirectory creates the data directory if it is a subdirectory of a volume. It exists on Vault's PVC, but not in

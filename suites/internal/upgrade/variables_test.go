@@ -14,7 +14,7 @@ var envObject = podspec.Object{Kind: podspec.ConfigMap, Name: "env"}
 
 func envFrom(name, value string) func(*facts) {
 	return func(f *facts) {
-		f.pod.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: envObject.Name}}}}
+		f.pod.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{Name: envObject.Name}}}
 		f.objects = map[podspec.Object]podspec.Content{envObject: {Data: map[string][]byte{name: []byte(value)}}}
 	}
 }

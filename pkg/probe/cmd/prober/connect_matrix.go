@@ -119,8 +119,7 @@ func tryConnect(ctx context.Context, address string, timeout time.Duration) (ans
 	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		// The caller knows the address, so return only the cause.
-		var op *net.OpError
-		if errors.As(err, &op) {
+		if op, ok := errors.AsType[*net.OpError](err); ok {
 			return false, op.Err
 		}
 		return false, err

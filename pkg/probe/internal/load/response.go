@@ -91,8 +91,7 @@ func refused(status int, body []byte) (history.Outcome, string) {
 
 // plain returns a short, stable message for a network error: without ports or the URL, which differs for each key.
 func plain(err error) string {
-	var wrapped *url.Error
-	if errors.As(err, &wrapped) {
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		err = wrapped.Err
 	}
 	var op *net.OpError

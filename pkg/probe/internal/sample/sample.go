@@ -401,8 +401,7 @@ func (s *Sampler) podAt(address string) string {
 
 // short omits the URL from an error, since it only repeats the pod and the query.
 func short(err error) string {
-	var wrapped *url.Error
-	if errors.As(err, &wrapped) {
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		err = wrapped.Err
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

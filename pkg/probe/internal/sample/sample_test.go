@@ -85,9 +85,9 @@ func (b *bench) await(kind, value string) (last wire.Sample) {
 func (b *bench) last(kind string) wire.Sample {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i := len(b.samples) - 1; i >= 0; i-- {
-		if b.samples[i].Kind == kind {
-			return b.samples[i]
+	for _, v := range slices.Backward(b.samples) {
+		if v.Kind == kind {
+			return v
 		}
 	}
 	return wire.Sample{}

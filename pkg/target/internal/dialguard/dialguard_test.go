@@ -14,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
@@ -31,15 +30,15 @@ type offline struct {
 func newOffline(config *rest.Config, namespace string) *offline {
 	pod := func(name, ip string, hostNetwork bool) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name},
-			Spec:       corev1.PodSpec{HostNetwork: hostNetwork}, Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: ip}}},
+			Namespace: "vault", Name: name,
+			Spec: corev1.PodSpec{HostNetwork: hostNetwork}, Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: ip}}},
 		}
 	}
 	o := &offline{api: fake.NewClientset(
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "box", Labels: map[string]string{SandboxLabel: "box"}}},
+		&corev1.Namespace{Name: "box", Labels: map[string]string{SandboxLabel: "box"}},
 		&networkingv1.ServiceCIDR{Spec: networkingv1.ServiceCIDRSpec{CIDRs: []string{"10.96.0.0/16"}}},
 		&corev1.Node{Spec: corev1.NodeSpec{PodCIDRs: []string{"10.244.1.0/24"}}},
-		&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "api"}, Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.1.0.7"}}},
+		&corev1.Service{Namespace: "vault", Name: "api", Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.1.0.7"}}},
 		pod("vault-0", "10.2.0.7", false), pod("proxy", "172.18.0.3", true),
 	)}
 	o.Guard = New(config, o.api, namespace)

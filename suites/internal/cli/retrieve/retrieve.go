@@ -103,12 +103,11 @@ func (s Source) helperPod(ctx context.Context) (*corev1.Pod, error) {
 		Resources: kube.SmallRequests(), SecurityContext: runner.SecurityContext,
 		VolumeMounts: []corev1.VolumeMount{{Name: volumeName, MountPath: "/" + volumeName, ReadOnly: true}},
 	}}
-	return &corev1.Pod{Spec: spec, ObjectMeta: metav1.ObjectMeta{
+	return &corev1.Pod{Spec: spec,
 		GenerateName: "retrieve-", Namespace: target.SystemNamespace,
 		// With these, the next run deletes a pod that was left behind.
 		Labels:      map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: "retrieve"},
-		Annotations: kube.NeededFor(podLifetime),
-	}}, nil
+		Annotations: kube.NeededFor(podLifetime)}, nil
 }
 
 // nodeUsing returns the node of a pod that uses the PVC, or "". A ReadWriteOnce volume attaches to only one node.

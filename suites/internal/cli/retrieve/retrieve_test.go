@@ -46,7 +46,7 @@ func TestHelperPod(t *testing.T) {
 	client, cronJob := clusterWithCronJob(t)
 	runner := cronJob.Spec.JobTemplate.Spec.Template.Spec
 	addRun := func(node string, phase corev1.PodPhase) {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: node, Namespace: target.SystemNamespace}, Spec: runner}
+		pod := &corev1.Pod{Name: node, Namespace: target.SystemNamespace, Spec: runner}
 		pod.Spec.NodeName, pod.Status.Phase = node, phase
 		g.Expect(client.Tracker().Add(pod)).To(Succeed())
 	}

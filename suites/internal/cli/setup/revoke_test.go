@@ -59,7 +59,7 @@ func clusterOf(t *testing.T, objects kube.Objects) *fake.Clientset {
 }
 
 func cronJobOf(serviceAccount string) *batchv1.CronJob {
-	cronJob := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: "vaultproof-system", Name: "vaultproof-nightly"}}
+	cronJob := &batchv1.CronJob{Namespace: "vaultproof-system", Name: "vaultproof-nightly"}
 	cronJob.Spec.JobTemplate.Spec.Template.Spec.ServiceAccountName = serviceAccount
 	return cronJob
 }

@@ -39,7 +39,7 @@ func TestAuditAtScale(t *testing.T) {
 	}))
 	harness.Must(t, inParallel(t, pods, "pods", func(ctx context.Context, i int) error {
 		_, err := vault.Target.Client.CoreV1().Pods(namespace).Create(ctx, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("app-%d", i)},
+			Name: fmt.Sprintf("app-%d", i),
 			Spec: corev1.PodSpec{
 				SchedulingGates: []corev1.PodSchedulingGate{{Name: "vaultproof.dev/never"}},
 				Containers:      []corev1.Container{{Name: "app", Image: "app"}},

@@ -121,7 +121,7 @@ func (s *site) renderVault(t *testing.T) {
 		// Without a request, Vault gets no CPU time on a busy machine.
 		pod.Containers[0].Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("500m")}
 		pod.Containers[0].ReadinessProbe = &corev1.Probe{
-			ProbeHandler: corev1.ProbeHandler{HTTPGet: health}, PeriodSeconds: 1, TimeoutSeconds: 5,
+			HTTPGet: health, PeriodSeconds: 1, TimeoutSeconds: 5,
 		}
 	}))
 }

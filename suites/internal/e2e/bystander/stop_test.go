@@ -88,7 +88,7 @@ func (s *site) evictionDuringPartition(t *testing.T) {
 // halt sends the request of the command that a run prints, and lifts the halt at the end of the scenario.
 func (s *site) halt(t *testing.T) {
 	configMaps := s.client.CoreV1().ConfigMaps(vaultNamespace)
-	_, err := configMaps.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: haltName}}, metav1.CreateOptions{})
+	_, err := configMaps.Create(t.Context(), &corev1.ConfigMap{Name: haltName}, metav1.CreateOptions{})
 	harness.Must(t, err)
 	harness.Cleanup(t, func(ctx context.Context) error { return configMaps.Delete(ctx, haltName, metav1.DeleteOptions{}) })
 }

@@ -84,7 +84,7 @@ func (l loaded) active() string {
 
 func (l loaded) mayEvict(pod string) bool {
 	err := l.vault.Client.PolicyV1().Evictions(l.vault.Namespace).Evict(l.t.Context(), &policyv1.Eviction{
-		ObjectMeta:    metav1.ObjectMeta{Namespace: l.vault.Namespace, Name: pod},
+		Namespace: l.vault.Namespace, Name: pod,
 		DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}},
 	})
 	if !apierrors.IsTooManyRequests(err) {

@@ -65,7 +65,7 @@ const typedAccept = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
 func (c *cluster) config() *rest.Config {
 	return &rest.Config{
 		Host: "http://cluster.invalid", Transport: c, QPS: -1,
-		ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON, AcceptContentTypes: typedAccept},
+		ContentType: runtime.ContentTypeJSON, AcceptContentTypes: typedAccept,
 		WrapTransport: func(next http.RoundTripper) http.RoundTripper {
 			if upgrader, ok := next.(*websocket.RoundTripper); ok {
 				return execTransport{c, upgrader}

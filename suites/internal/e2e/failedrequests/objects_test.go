@@ -101,12 +101,10 @@ func ofKind[T any](all []object, kind string) (found []T) {
 func (p pod) object(set appsv1.StatefulSet, ordinal int) *corev1.Pod {
 	address := fmt.Sprint("192.0.2.", 10+ordinal)
 	o := &corev1.Pod{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: p.name, Labels: maps.Clone(set.Spec.Template.Labels),
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: set.Kind, Name: set.Name, Controller: new(true)}},
-		},
-		Spec: *set.Spec.Template.Spec.DeepCopy(),
+		APIVersion: "v1", Kind: "Pod",
+		Name: p.name, Labels: maps.Clone(set.Spec.Template.Labels),
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: set.Kind, Name: set.Name, Controller: new(true)}},
+		Spec:            *set.Spec.Template.Spec.DeepCopy(),
 		Status: corev1.PodStatus{
 			Phase: corev1.PodRunning, PodIP: address, PodIPs: []corev1.PodIP{{IP: address}},
 			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
@@ -116,10 +114,10 @@ func (p pod) object(set appsv1.StatefulSet, ordinal int) *corev1.Pod {
 	o.Labels[appsv1.ControllerRevisionHashLabelKey] = set.Status.UpdateRevision
 	o.Spec.NodeName = fmt.Sprint("node-", ordinal)
 	o.Spec.Volumes = append(o.Spec.Volumes,
-		corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-" + p.name}}},
-		corev1.Volume{Name: "token", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
+		corev1.Volume{Name: "data", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-" + p.name}},
+		corev1.Volume{Name: "token", Projected: &corev1.ProjectedVolumeSource{
 			Sources: []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{Path: "token"}}},
-		}}})
+		}})
 	for i := range o.Spec.Containers {
 		c := &o.Spec.Containers[i]
 		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "token", MountPath: "/var/run/secrets/kubernetes.io/serviceaccount"})

@@ -81,7 +81,7 @@ func startRelay(t *testing.T) (address string) {
 	policies := client.NetworkingV1().NetworkPolicies(stack.DefaultNamespace)
 	port := networkingv1.NetworkPolicyPort{Port: new(intstr.FromInt32(8210))}
 	policy, err := policies.Create(t.Context(), &networkingv1.NetworkPolicy{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "gameday-"},
+		GenerateName: "gameday-",
 		Spec: networkingv1.NetworkPolicySpec{
 			PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"component": "server"}},
 			Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: []networkingv1.NetworkPolicyPort{port}}},

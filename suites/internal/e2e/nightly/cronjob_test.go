@@ -106,10 +106,9 @@ func installCronJob(t *testing.T, config *rest.Config, client kubernetes.Interfa
 func (c cronJob) run(t *testing.T, name string) (code int, log string) {
 	g := NewWithT(t)
 	started := time.Now()
-	job, err := c.helpers.CreateJob(t.Context(), &batchv1.Job{Spec: c.Spec.JobTemplate.Spec, ObjectMeta: metav1.ObjectMeta{
+	job, err := c.helpers.CreateJob(t.Context(), &batchv1.Job{Spec: c.Spec.JobTemplate.Spec,
 		GenerateName:    name + "-night-",
-		OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "CronJob", Name: c.Name, UID: c.UID}},
-	}})
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "CronJob", Name: c.Name, UID: c.UID}}})
 	g.Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(func() { // an unfinished run must revert its fault while it still has its roles
 		ctx := context.WithoutCancel(t.Context())

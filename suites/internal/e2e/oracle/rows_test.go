@@ -81,7 +81,7 @@ var defectRows = []row{
 	{
 		name: "missing-secret", route: bare2,
 		later: []edit{setEnv(corev1.EnvVar{Name: "PROXY_PASSWORD", ValueFrom: &corev1.EnvVarSource{
-			SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "deleted-secret"}, Key: "password"},
+			SecretKeyRef: &corev1.SecretKeySelector{Name: "deleted-secret", Key: "password"},
 		}})},
 		finding: upgrade.NextStartID, failure: `secret "deleted-secret" not found`,
 	},

@@ -191,8 +191,8 @@ func (v *Vault) Snapshot(ctx context.Context) error {
 	owner := metav1.NewControllerRef(cronJob, batchv1.SchemeGroupVersion.WithKind("CronJob"))
 	jobs := v.client.BatchV1().Jobs(Namespace)
 	created, err := jobs.Create(ctx, &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "snapshot-", OwnerReferences: []metav1.OwnerReference{*owner}},
-		Spec:       cronJob.Spec.JobTemplate.Spec,
+		GenerateName: "snapshot-", OwnerReferences: []metav1.OwnerReference{*owner},
+		Spec: cronJob.Spec.JobTemplate.Spec,
 	}, metav1.CreateOptions{})
 	if err != nil {
 		return err

@@ -114,7 +114,7 @@ func (s *site) blockAPIServer(t *testing.T, others ...networkingv1.NetworkPolicy
 		{Port: new(intstr.FromInt(8201))},
 	}
 	policy := &networkingv1.NetworkPolicy{
-		ObjectMeta: metav1.ObjectMeta{Name: "egress"},
+		Name: "egress",
 		Spec: networkingv1.NetworkPolicySpec{
 			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},
 			Egress:      append(others, networkingv1.NetworkPolicyEgressRule{Ports: ports}),
@@ -163,7 +163,7 @@ func (s *site) newLimitRange(t *testing.T) {
 		Type: corev1.LimitTypeContainer, Default: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("16Mi")},
 	}
 	_, err := ranges.Create(t.Context(), &corev1.LimitRange{
-		ObjectMeta: metav1.ObjectMeta{Name: "small"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{small}},
+		Name: "small", Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{small}},
 	}, metav1.CreateOptions{})
 	harness.Must(t, err)
 	harness.Cleanup(t, func(ctx context.Context) error { return ranges.Delete(ctx, "small", metav1.DeleteOptions{}) })

@@ -28,7 +28,7 @@ func (s *site) waitingPod(t *testing.T) {
 // preemption has a pending change for which the scheduler would delete another pod.
 func (s *site) preemption(t *testing.T) {
 	classes := s.client.SchedulingV1().PriorityClasses()
-	class := &schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: s.Namespace()}, Value: 1000}
+	class := &schedulingv1.PriorityClass{Name: s.Namespace(), Value: 1000}
 	_, err := classes.Create(t.Context(), class, metav1.CreateOptions{})
 	harness.Must(t, err)
 	harness.Cleanup(t, func(ctx context.Context) error { return classes.Delete(ctx, class.Name, metav1.DeleteOptions{}) })
@@ -46,7 +46,7 @@ func (s *site) addNeighbor(t *testing.T, place func(spec *corev1.PodSpec, node s
 	harness.Must(t, err)
 	server := vault.Spec.Containers[0]
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "shop", Labels: map[string]string{"app": "shop"}},
+		Name: "shop", Labels: map[string]string{"app": "shop"},
 		Spec: corev1.PodSpec{
 			Tolerations: vault.Spec.Tolerations, SecurityContext: vault.Spec.SecurityContext,
 			TerminationGracePeriodSeconds: new(int64(0)),

@@ -45,7 +45,7 @@ func startDatabase(t *testing.T, vault *target.Target, namespace string) *databa
 	harness.Must(t, kindenv.Nodes(t).LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
 
 	db, pods := &database{vault: vault, password: rand.Text()}, vault.Client.CoreV1().Pods(namespace)
-	db.pod, err = pods.Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "postgres"}, Spec: corev1.PodSpec{
+	db.pod, err = pods.Create(t.Context(), &corev1.Pod{Name: "postgres", Spec: corev1.PodSpec{
 		NodeSelector: map[string]string{"vaultproof.dev/role": "services"},
 		Containers: []corev1.Container{{
 			Name: "postgres", Image: images.PostgresRef, Args: []string{"postgres", "-c", "listen_addresses=*", "-c", "log_connections=on"},

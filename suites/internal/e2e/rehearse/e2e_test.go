@@ -137,7 +137,7 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 // which no probe covers.
 func TestEgressPolicyIsDetected(t *testing.T) {
 	vault := find(t)
-	open := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Name: "open"}, Spec: networkingv1.NetworkPolicySpec{
+	open := &networkingv1.NetworkPolicy{Name: "open", Spec: networkingv1.NetworkPolicySpec{
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},
 		Egress:      []networkingv1.NetworkPolicyEgressRule{{To: []networkingv1.NetworkPolicyPeer{{IPBlock: &networkingv1.IPBlock{CIDR: "192.0.2.0/24"}}}}},
 	}}

@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -77,11 +76,9 @@ func (s *scene) startPod(t *testing.T, hosts []corev1.HostAlias) kube.Command {
 // have one as leftovers. If the test is killed, the pod ends by itself.
 func loadPod(image string, hosts []corev1.HostAlias) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			GenerateName: "restarts-load-", Namespace: target.SystemNamespace, Annotations: kube.MustStay(),
-			// Vault's NetworkPolicy requires the client label.
-			Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy, "vaultproof.dev/client": "vault"},
-		},
+		GenerateName: "restarts-load-", Namespace: target.SystemNamespace, Annotations: kube.MustStay(),
+		// Vault's NetworkPolicy requires the client label.
+		Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy, "vaultproof.dev/client": "vault"},
 		Spec: corev1.PodSpec{
 			RestartPolicy:                 corev1.RestartPolicyNever,
 			TerminationGracePeriodSeconds: new(int64(1)),
@@ -92,7 +89,7 @@ func loadPod(image string, hosts []corev1.HostAlias) *corev1.Pod {
 				RunAsNonRoot: new(true), RunAsUser: new(int64(65532)),
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
-			Volumes: []corev1.Volume{{Name: "load", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+			Volumes: []corev1.Volume{{Name: "load", EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			Containers: []corev1.Container{{
 				Name: loadContainer, Image: image, ImagePullPolicy: corev1.PullIfNotPresent,
 				Command:      []string{"/bin/sh", "-c", "sleep 21600"},

@@ -70,8 +70,8 @@ func (d *deployedMutant) storeKeyAfterRestart(ctx context.Context) error {
 		return err
 	}
 	_, err = d.client.CoreV1().ConfigMaps(pod.Namespace).Create(ctx, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: "unsealer-state"},
-		Data:       map[string]string{"pod": pod.Name, "unseal-key": d.vault.Keys[0]},
+		Name: "unsealer-state",
+		Data: map[string]string{"pod": pod.Name, "unseal-key": d.vault.Keys[0]},
 	}, metav1.CreateOptions{})
 	return ctrl.IgnoreAlreadyExists(err)
 }
@@ -167,7 +167,7 @@ func (d *deployedMutant) restartStandby(ctx context.Context) error {
 // unsealerPod copies the keys to another namespace, and returns a pod that unseals Vault from there.
 func (d *deployedMutant) unsealerPod(ctx context.Context, hooks string) (corev1.PodSpec, error) {
 	namespace, core := d.vault.HelperNamespace(), d.client.CoreV1()
-	_, err := core.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{})
+	_, err := core.Namespaces().Create(ctx, &corev1.Namespace{Name: namespace}, metav1.CreateOptions{})
 	if ctrl.IgnoreAlreadyExists(err) != nil {
 		return corev1.PodSpec{}, err
 	}
@@ -175,7 +175,7 @@ func (d *deployedMutant) unsealerPod(ctx context.Context, hooks string) (corev1.
 	if err != nil {
 		return corev1.PodSpec{}, err
 	}
-	copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: keys.Name}, Data: keys.Data}
+	copied := &corev1.Secret{Name: keys.Name, Data: keys.Data}
 	if _, err := core.Secrets(namespace).Create(ctx, copied, metav1.CreateOptions{}); err != nil {
 		return corev1.PodSpec{}, err
 	}
@@ -191,7 +191,7 @@ func (d *deployedMutant) unsealerPod(ctx context.Context, hooks string) (corev1.
 			Name: "unsealer", Image: d.image, Command: []string{"/bin/sh", "-c", script},
 			VolumeMounts: []corev1.VolumeMount{{Name: "keys", MountPath: "/vault/userconfig/vault-keys"}},
 		}},
-		Volumes: []corev1.Volume{{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: keys.Name}}}},
+		Volumes: []corev1.Volume{{Name: "keys", Secret: &corev1.SecretVolumeSource{SecretName: keys.Name}}},
 	}, nil
 }
 
@@ -202,7 +202,7 @@ func (d *deployedMutant) startBareUnsealer(ctx context.Context) error {
 		return err
 	}
 	spec.NodeName = d.leader.Spec.NodeName
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "unsealer"}, Spec: spec}
+	pod := &corev1.Pod{Name: "unsealer", Spec: spec}
 	// Kubernetes refuses the pod until it has created the ServiceAccount of the new namespace.
 	return retry.OnError(wait.Backoff{Duration: time.Second, Steps: 30}, apierrors.IsForbidden, func() error {
 		_, err := d.client.CoreV1().Pods(d.vault.HelperNamespace()).Create(ctx, pod, metav1.CreateOptions{})
@@ -218,7 +218,7 @@ func (d *deployedMutant) deployUnsealer(ctx context.Context) error {
 	}
 	app := map[string]string{"app": "unsealer"}
 	_, err = d.client.AppsV1().Deployments(d.vault.HelperNamespace()).Create(ctx, &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: "unsealer"},
+		Name: "unsealer",
 		Spec: appsv1.DeploymentSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: app},
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: app}, Spec: pod},
@@ -241,14 +241,14 @@ func (d *deployedMutant) removeSelector(ctx context.Context) error {
 		return err
 	}
 	_, err = services.Create(ctx, &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: "vault-active"},
-		Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Name: "http", Port: 8200}}},
+		Name: "vault-active",
+		Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Name: "http", Port: 8200}}},
 	}, metav1.CreateOptions{})
 	if err != nil {
 		return err
 	}
 	_, err = d.client.DiscoveryV1().EndpointSlices(d.vault.Namespace()).Create(ctx, &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Name: "scripted", Labels: map[string]string{discoveryv1.LabelServiceName: "vault-active"}},
+		Name: "scripted", Labels: map[string]string{discoveryv1.LabelServiceName: "vault-active"},
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Name: new("http"), Port: new(int32(8200))}},
 	}, metav1.CreateOptions{})

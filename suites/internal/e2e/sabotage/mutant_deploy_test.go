@@ -70,7 +70,7 @@ func (m mutant) editPod(pod *corev1.PodSpec) {
 	}
 	vault.Lifecycle.PreStop.Exec.Command = []string{"/bin/sh", "-c", "kill $(pidof vault)"}
 	health := &corev1.HTTPGetAction{Path: "/v1/sys/health?standbyok=true", Port: intstr.FromInt32(8200)}
-	vault.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: health}, PeriodSeconds: 1, TimeoutSeconds: 3}
+	vault.ReadinessProbe = &corev1.Probe{HTTPGet: health, PeriodSeconds: 1, TimeoutSeconds: 3}
 
 	data := corev1.VolumeMount{Name: "data", MountPath: "/vault/data"}
 	sidecar.Command = []string{"/bin/sh", "-c", unsealerScript + m.sidecar + "\nmain"}

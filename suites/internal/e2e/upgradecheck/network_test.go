@@ -16,7 +16,7 @@ import (
 
 // A policy that allows all egress from the namespace has the same effect as a network that enforces no policies.
 func (l *lab) reportsOpenNetwork(t *testing.T) {
-	open := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Name: "open"}, Spec: networkingv1.NetworkPolicySpec{
+	open := &networkingv1.NetworkPolicy{Name: "open", Spec: networkingv1.NetworkPolicySpec{
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress}, Egress: []networkingv1.NetworkPolicyEgressRule{{}},
 	}}
 	policies := l.Target.Client.NetworkingV1().NetworkPolicies(thirdparty.Namespace)

@@ -77,7 +77,7 @@ func TestReplayFailsAsPrometheusWould(t *testing.T) {
 		ok := err != nil
 		if ok {
 			ok = false
-			for _, want := range strings.Split(c.want, "|") {
+			for want := range strings.SplitSeq(c.want, "|") {
 				ok = ok || strings.Contains(err.Error(), want)
 			}
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/vaultaddr"
 )
 
 const day = assess.Day
@@ -23,13 +22,13 @@ const day = assess.Day
 var (
 	now   = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 	vault = Vault{
-		Names:   vaultaddr.Names{Namespace: "prod", Services: []string{"vault", "vault-active", "vault-internal"}, Headless: "vault-internal"},
+		Namespace: "prod", Services: []string{"vault", "vault-active", "vault-internal"}, Headless: "vault-internal",
 		Storage: "raft", Claims: []string{"data-vault-0"},
 		Pods: []corev1.Pod{{
-			ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Labels: map[string]string{"app": "vault"}},
+			Name: "vault-0", Labels: map[string]string{"app": "vault"},
 			Spec: corev1.PodSpec{Volumes: []corev1.Volume{
-				{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-vault-0"}}},
-				{Name: "audit", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "audit-vault-0"}}},
+				{Name: "data", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-vault-0"}},
+				{Name: "audit", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "audit-vault-0"}},
 			}},
 		}},
 	}
@@ -41,7 +40,7 @@ func ago(d time.Duration) metav1.Time { return metav1.NewTime(now.Add(-d)) }
 
 func cronJob(t *testing.T, namespace, name, container, volumes string) *batchv1.CronJob {
 	t.Helper()
-	job := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, CreationTimestamp: ago(100 * day)}}
+	job := &batchv1.CronJob{Namespace: namespace, Name: name, CreationTimestamp: ago(100 * day)}
 	job.Spec.Schedule = "30 3 * * *"
 	if err := yaml.UnmarshalStrict([]byte("{containers: [{"+container+"}], volumes: ["+volumes+"]}"), &job.Spec.JobTemplate.Spec.Template.Spec); err != nil {
 		t.Fatal(err)
@@ -51,7 +50,7 @@ func cronJob(t *testing.T, namespace, name, container, volumes string) *batchv1.
 
 func TestOnlyBackupsOfThisVaultAreRecognized(t *testing.T) {
 	address := func(url string) string { return `, env: [{name: VAULT_ADDR, value: "` + url + `"}]` }
-	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "config"}, Data: map[string]string{
+	config := &corev1.ConfigMap{Namespace: "prod", Name: "config", Data: map[string]string{
 		"BAO_ADDR": "http://vault-active.prod.svc:8200", "nightly.sh": "curl -o s $BAO_ADDR/v1/sys/storage/raft/snapshot", "other.sh": "# vault operator raft snapshot save\ntrue",
 	}}
 	const scripts = "{name: s, configMap: {name: config}}"
@@ -84,8 +83,8 @@ func TestOnlyBackupsOfThisVaultAreRecognized(t *testing.T) {
 func TestCronJobResults(t *testing.T) {
 	job := func(name string, result batchv1.JobConditionType, age time.Duration) runtime.Object {
 		return &batchv1.Job{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name, OwnerReferences: []metav1.OwnerReference{{Kind: "CronJob", Name: "snapshot"}}},
-			Status:     batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: ago(age)}}},
+			Namespace: "prod", Name: name, OwnerReferences: []metav1.OwnerReference{{Kind: "CronJob", Name: "snapshot"}},
+			Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: ago(age)}}},
 		}
 	}
 	good := func(age time.Duration) []runtime.Object {
@@ -134,7 +133,7 @@ func TestNoBackup(t *testing.T) {
 }
 
 func TestAgent(t *testing.T) {
-	agent := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "agent"}}
+	agent := &appsv1.Deployment{Namespace: "prod", Name: "agent"}
 	agent.Spec.Template.Spec.Containers = []corev1.Container{{Image: "example.com/vault-raft-snapshot-agent:1"}}
 	search := vault.Agents(t.Context(), fake.NewClientset(agent))
 	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "Deployment prod/agent: it appears to take snapshots")

@@ -54,7 +54,7 @@ func (v *Vault) Injectors(ctx context.Context) ([]Injector, error) {
 					continue
 				}
 				injector := Injector{
-					Status:    Status{Client: fmt.Sprintf("agent injector (webhook %s of MutatingWebhookConfiguration %s)", hook.Name, config.Name)},
+					Client:    fmt.Sprintf("agent injector (webhook %s of MutatingWebhookConfiguration %s)", hook.Name, config.Name),
 					FailsOpen: hook.FailurePolicy != nil && *hook.FailurePolicy == admissionv1.Ignore, namespaces: hook.NamespaceSelector, pods: hook.ObjectSelector,
 				}
 				v.testInjector(ctx, &injector, hook.ClientConfig)

@@ -50,7 +50,7 @@ func TestCertificateThresholds(t *testing.T) {
 }
 
 func TestIngressCertificates(t *testing.T) {
-	client := fake.NewClientset(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "public"}, Data: map[string][]byte{"tls.crt": newCA(t, 365*day)}})
+	client := fake.NewClientset(&corev1.Secret{Namespace: "vault", Name: "public", Data: map[string][]byte{"tls.crt": newCA(t, 365*day)}})
 	route := ingress.Route{Object: "Ingress vault/vault", Secrets: []string{"vault/public"}}
 	later := time.Now().Add(400 * day)
 	assesstest.Want(t, IngressCertificates(t.Context(), client, []ingress.Route{route}, time.Now()), "", "")
@@ -63,7 +63,7 @@ func TestIngressCertificates(t *testing.T) {
 func TestInjectorCertificates(t *testing.T) {
 	meta := metav1.ObjectMeta{Namespace: "injector", Name: "injector", Labels: map[string]string{"app": "injector"}}
 	client := fake.NewClientset(
-		&admissionv1.MutatingWebhookConfiguration{ObjectMeta: metav1.ObjectMeta{Name: "cfg"}, Webhooks: []admissionv1.MutatingWebhook{{
+		&admissionv1.MutatingWebhookConfiguration{Name: "cfg", Webhooks: []admissionv1.MutatingWebhook{{
 			Name: "vault.hashicorp.com",
 			ClientConfig: admissionv1.WebhookClientConfig{
 				CABundle: append(newCA(t, day), newCA(t, 3650*day)...), Service: &admissionv1.ServiceReference{Namespace: "injector", Name: "injector"},

@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/lab"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -138,11 +137,9 @@ func manifest(r *conformance.Case, args []string, vault string, placement map[st
 		Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			GenerateName: "lab-",
-			Labels:       map[string]string{target.ManagedBy: target.ManagedByValue, target.NameLabel: "lab", target.RunLabel: r.ID},
-			Annotations:  kube.MustStay(),
-		},
+		GenerateName: "lab-",
+		Labels:       map[string]string{target.ManagedBy: target.ManagedByValue, target.NameLabel: "lab", target.RunLabel: r.ID},
+		Annotations:  kube.MustStay(),
 		Spec: corev1.PodSpec{
 			RestartPolicy:                 corev1.RestartPolicyNever,
 			ActiveDeadlineSeconds:         &deadline,
@@ -155,11 +152,10 @@ func manifest(r *conformance.Case, args []string, vault string, placement map[st
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
 			Volumes: []corev1.Volume{
-				{Name: "work", VolumeSource: corev1.VolumeSource{
-					EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory, SizeLimit: &memory},
-				}},
-				{Name: "vault", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
-				{Name: "loader", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+				{Name: "work",
+					EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory, SizeLimit: &memory}},
+				{Name: "vault", EmptyDir: &corev1.EmptyDirVolumeSource{}},
+				{Name: "loader", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 			},
 			InitContainers: []corev1.Container{{
 				Name: "vault", Image: vault, ImagePullPolicy: corev1.PullIfNotPresent,

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -50,7 +49,7 @@ func TestCheckAdmission(t *testing.T) {
 		"a second quota": {func(d *deployment) {
 			withMemory("1Gi", "3Gi", "3Gi")(d)
 			d.cluster.quotas = func() ([]corev1.ResourceQuota, error) {
-				return []corev1.ResourceQuota{{ObjectMeta: metav1.ObjectMeta{Name: "second"}, Status: corev1.ResourceQuotaStatus{
+				return []corev1.ResourceQuota{{Name: "second", Status: corev1.ResourceQuotaStatus{
 					Used: parseResources("requests.memory=3Gi,services=9"), Hard: parseResources("requests.memory=2Gi,services=1"),
 				}}}, nil
 			}

@@ -87,11 +87,11 @@ type scenario struct {
 func newScenario(t *testing.T, pod, config string) *scenario {
 	t.Helper()
 	pair := newPair(t)
-	s := &scenario{now: time.Now(), Start: &Start{Pod: podspec.Pod{Namespace: "vault", Container: "vault", Contents: map[podspec.Object]podspec.Content{
+	s := &scenario{now: time.Now(), Start: &Start{Namespace: "vault", Container: "vault", Contents: map[podspec.Object]podspec.Content{
 		configObject: {Data: map[string][]byte{"vault.hcl": []byte(config)}},
 		tlsObject:    {Data: map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key, "ca.crt": pair.CA}},
 		sealObject:   {Data: map[string][]byte{"token": []byte("s3cr3t")}},
-	}}}}
+	}}}
 	must(t, yaml.UnmarshalStrict([]byte(pod), &s.Spec))
 	s.files = map[string]string{"/tmp/copy.hcl": config, "/vault/data/vault.db": ""}
 	s.current = running{pod: corev1.Pod{Spec: *s.Spec.DeepCopy()}, status: api.SealStatusResponse{StorageType: raft, Type: "transit", RecoverySeal: true}}
@@ -114,7 +114,7 @@ func newScenario(t *testing.T, pod, config string) *scenario {
 }
 
 func claim(name, claim string) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}
+	return corev1.Volume{Name: name, PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}
 }
 
 func (s *scenario) edit(old, replacement string) {
@@ -127,7 +127,7 @@ func (s *scenario) setEnv(name, value string) {
 }
 
 func (s *scenario) useEmptyDir() {
-	s.Spec.Volumes = append(s.Spec.Volumes, corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	s.Spec.Volumes = append(s.Spec.Volumes, corev1.Volume{Name: "data", EmptyDir: &corev1.EmptyDirVolumeSource{}})
 	s.current.pod.Spec.Volumes = s.Spec.Volumes
 }
 
@@ -287,7 +287,7 @@ func TestCheck(t *testing.T) {
 		}, []string{"gap required objects", "gap TLS", "gap seal"}},
 		"the seal may be in forbidden variables": {func(s *scenario) {
 			s.edit(transitSeal, "")
-			s.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "seal"}}}}
+			s.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{Name: "seal"}}}
 			s.Contents[sealObject] = podspec.Content{Err: errForbidden}
 		}, []string{"gap required objects", "gap TLS", "gap storage", "gap seal"}},
 		"the seal may be in an injected file": {func(s *scenario) {

@@ -23,7 +23,7 @@ func (d *deployment) setSecret(key, value string) { d.Contents[sealObject].Data[
 
 // writeByInit restarts the pods with an init container that writes the configuration.
 func (d *deployment) writeByInit() {
-	d.Spec.Volumes = append(d.Spec.Volumes, corev1.Volume{Name: "written", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	d.Spec.Volumes = append(d.Spec.Volumes, corev1.Volume{Name: "written", EmptyDir: &corev1.EmptyDirVolumeSource{}})
 	written := corev1.VolumeMount{Name: "written", MountPath: "/tmp"}
 	d.Spec.InitContainers = []corev1.Container{{
 		Name: "write", Command: []string{"sh", "-c", "sed s/POD/$HOSTNAME/ /template/vault.hcl >/tmp/copy.hcl"},
@@ -144,9 +144,9 @@ func TestReadEnvironment(t *testing.T) {
 	t.Setenv("FROM_SECRET", "two\nlines")
 	r := running{shell: localShell}
 	r.readEnvironment(t.Context(), []podspec.Variable{
-		{EnvVar: corev1.EnvVar{Name: "FROM_SECRET"}, Source: sealObject},
-		{EnvVar: corev1.EnvVar{Name: "NEW_VARIABLE"}, Source: sealObject},
-		{EnvVar: corev1.EnvVar{Name: "not.a-name"}, Source: sealObject},
+		{Name: "FROM_SECRET", Source: sealObject},
+		{Name: "NEW_VARIABLE", Source: sealObject},
+		{Name: "not.a-name", Source: sealObject},
 	})
 	if len(r.environment) != 2 || r.environment["FROM_SECRET"] != "two\nlines" {
 		t.Errorf("got %q", r.environment)

@@ -75,12 +75,12 @@ func newDeployment(t *testing.T) *deployment {
 	d.setEnv(nodeIDVariable, "$(POD)")
 	d.setEnv(clusterAddrVariable, "https://$(POD).vault-internal:8201")
 	d.services = []corev1.Service{
-		{ObjectMeta: metav1.ObjectMeta{Name: "vault-internal"}, Spec: corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Selector: selector}},
-		{ObjectMeta: metav1.ObjectMeta{Name: "vault-active"}, Spec: corev1.ServiceSpec{
+		{Name: "vault-internal", Spec: corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Selector: selector}},
+		{Name: "vault-active", Spec: corev1.ServiceSpec{
 			Selector: map[string]string{"app": "vault", "vault-active": "true"}, Ports: []corev1.ServicePort{{Port: 8200}},
 		}},
 	}
-	d.classes = []storagev1.StorageClass{{ObjectMeta: metav1.ObjectMeta{Name: "standard", Annotations: map[string]string{"storageclass.kubernetes.io/is-default-class": "true"}}}}
+	d.classes = []storagev1.StorageClass{{Name: "standard", Annotations: map[string]string{"storageclass.kubernetes.io/is-default-class": "true"}}}
 	d.cluster = Cluster{
 		services: func(namespace string) ([]corev1.Service, error) {
 			return map[string][]corev1.Service{d.Namespace: d.services}[namespace], nil
@@ -123,9 +123,8 @@ func (d *deployment) start() {
 		one.readConfig(d.t.Context())
 		d.live.pods = append(d.live.pods, one)
 		d.live.traits.Servers = append(d.live.traits.Servers, target.RaftServer{ID: pod.Name, Address: pod.Name + ".vault-internal:8201", Voter: true})
-		d.claims["data-"+pod.Name] = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
-			Annotations: map[string]string{"volume.kubernetes.io/storage-provisioner": "test"},
-		}}
+		d.claims["data-"+pod.Name] = &corev1.PersistentVolumeClaim{
+			Annotations: map[string]string{"volume.kubernetes.io/storage-provisioner": "test"}}
 	}
 }
 
@@ -161,7 +160,7 @@ func (d *deployment) changeEnv(name, value string) {
 func (d *deployment) envFromSecret(name, value string) {
 	d.Contents[sealObject].Data[name] = []byte(value)
 	d.Spec.Containers[0].Env = append(d.Spec.Containers[0].Env, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{
-		SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: sealObject.Name}, Key: name},
+		SecretKeyRef: &corev1.SecretKeySelector{Name: sealObject.Name, Key: name},
 	}})
 }
 

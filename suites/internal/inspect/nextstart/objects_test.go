@@ -18,13 +18,13 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 	optional := true
 	spec := corev1.PodSpec{
 		Volumes: []corev1.Volume{
-			{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "vault-tls"}}},
-			{Name: "unmounted", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "retired"}}},
-			{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "extra", Optional: &optional}}},
-			{VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vault-config"}}}},
+			{Secret: &corev1.SecretVolumeSource{SecretName: "vault-tls"}},
+			{Name: "unmounted", Secret: &corev1.SecretVolumeSource{SecretName: "retired"}},
+			{Secret: &corev1.SecretVolumeSource{SecretName: "extra", Optional: &optional}},
+			{ConfigMap: &corev1.ConfigMapVolumeSource{Name: "vault-config"}},
 		},
 		Containers: []corev1.Container{
-			{Name: "vault", EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "seal-token"}}}}},
+			{Name: "vault", EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{Name: "seal-token"}}}},
 			{Name: "bank-vaults", Args: []string{"--mode", "k8s", "--k8s-secret-namespace", "keys", "--k8s-secret-name", "vault-unseal-keys"}},
 		},
 	}

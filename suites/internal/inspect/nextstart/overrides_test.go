@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/base/child"
-	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
@@ -35,9 +34,9 @@ func TestOverridesAgreeWithVault(t *testing.T) {
 			})
 
 			name, value, _ := strings.Cut(c.variable, "=")
-			s := &Start{Pod: podspec.Pod{Container: "vault", Spec: corev1.PodSpec{Containers: []corev1.Container{{
+			s := &Start{Container: "vault", Spec: corev1.PodSpec{Containers: []corev1.Container{{
 				Name: "vault", Image: "hashicorp/vault:1.21.4", Command: cmd.Args, Env: []corev1.EnvVar{{Name: name, Value: value}},
-			}}}}}
+			}}}}
 			var r Report
 			s.checkOverrides(&r)
 			unexpanded := slices.ContainsFunc(s.Addresses(corev1.Pod{}, false), func(a Address) bool { return a.Unexpanded != "" })

@@ -9,7 +9,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/util/exec"
 
-	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -44,7 +43,7 @@ func TestFailedRequestsDifferFromCheckLimits(t *testing.T) {
 func TestFailedListOfServicesIsAGap(t *testing.T) {
 	var r Report
 	c := Cluster{services: func(string) ([]corev1.Service, error) { return nil, errForbidden }}.reporting(&r)
-	_, _, err := (&Start{Pod: podspec.Pod{Namespace: "vault"}}).serviceOf(c, &Running{}, "vault-internal")
+	_, _, err := (&Start{Namespace: "vault"}).serviceOf(c, &Running{}, "vault-internal")
 	if !errors.Is(err, errUnknown) || len(r.Gaps) != 1 || !apierrors.IsForbidden(r.Gaps[0].Err) {
 		t.Errorf("got %v and the gaps %+v, want one for the denied request", err, r.Gaps)
 	}

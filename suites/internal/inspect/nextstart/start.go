@@ -28,7 +28,7 @@ func Read(ctx context.Context, t *target.Target) (*Start, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Start{Pod: podspec.Pod{Namespace: t.Namespace, Container: t.Container, Spec: w.template.Spec}, workload: w}
+	s := &Start{Namespace: t.Namespace, Container: t.Container, Spec: w.template.Spec, workload: w}
 	s.Contents = map[podspec.Object]podspec.Content{}
 	all, used := podspec.References(s.Spec, s.Namespace), s.UsedByVault()
 	for _, r := range all {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"testing"
 	"time"
-
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 )
 
 func TestStartupRulesOfReplacedStanzas(t *testing.T) {
@@ -52,10 +50,10 @@ func TestStartupRulesOfReplacedStanzas(t *testing.T) {
 	}
 	// OPS-18 and lint use CheckConfig, and upgrade check uses check.
 	all.run(t, func(d *deployment) Report {
-		return Report{Result: assess.Result{Defects: d.CheckConfig(d.t.Context(), d.cluster, &Running{}, true).Defects}}
+		return Report{Defects: d.CheckConfig(d.t.Context(), d.cluster, &Running{}, true).Defects}
 	})
 	all.run(t, func(d *deployment) Report {
-		return Report{Result: assess.Result{Defects: d.check(d.t.Context(), running{err: errNotRunning}, d.now).Defects}}
+		return Report{Defects: d.check(d.t.Context(), running{err: errNotRunning}, d.now).Defects}
 	})
 }
 

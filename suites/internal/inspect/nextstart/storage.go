@@ -47,7 +47,7 @@ func (s *Start) checkCandidates(ctx context.Context, r *Report, candidates vault
 	var files []string
 	proven := true
 	for _, storage := range candidates {
-		one := Report{Result: assess.Result{Gaps: r.Gaps}}
+		one := Report{Gaps: r.Gaps}
 		s.checkStanza(ctx, &one, storage, incomplete, current)
 		r.Gaps, defects, files = one.Gaps, append(defects, one.Defects...), append(files, storage.File.Name)
 		proven = proven && len(one.Defects) > 0

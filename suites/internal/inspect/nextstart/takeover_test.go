@@ -103,7 +103,7 @@ func TestCheckPluginDirectory(t *testing.T) {
 	)
 	remove := func(d *deployment) { must(d.t, os.Remove(filepath.Join(roots[0], "plugins/custom"))) }
 	onEmptyDir := func(d *deployment) {
-		d.Spec.Volumes = append(d.Spec.Volumes, corev1.Volume{Name: "plugins", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+		d.Spec.Volumes = append(d.Spec.Volumes, corev1.Volume{Name: "plugins", EmptyDir: &corev1.EmptyDirVolumeSource{}})
 		d.Spec.Containers[0].VolumeMounts = append(d.Spec.Containers[0].VolumeMounts, corev1.VolumeMount{Name: "plugins", MountPath: "/vault/plugins"})
 	}
 	for name, c := range (cases{

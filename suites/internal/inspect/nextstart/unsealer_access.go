@@ -46,7 +46,7 @@ func (all *Unsealers) execObstacle(ctx context.Context, r *Report, u *Unsealer, 
 // secretObstacles reports the Secrets that an unsealer gets from the API server without the permission for it.
 func (all *Unsealers) secretObstacles(ctx context.Context, r *Report, u *Unsealer) (found []obstacle) {
 	for _, c := range u.containers {
-		env := environmentOf(&u.pod, c, corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: u.pod.Namespace}})
+		env := environmentOf(&u.pod, c, corev1.Pod{Namespace: u.pod.Namespace})
 		text := withoutQuotes.Replace(VariableReference.ReplaceAllStringFunc(u.script(c), strings.NewReplacer("(", "{", ")", "}").Replace) + "\n" + fmt.Sprint(env))
 		// Only bank-vaults is known to fail without the Secret.
 		m, in, certain := secretFlag.FindStringSubmatch(text), secretNamespace, strings.Contains(c.Image, "bank-vaults")

@@ -39,7 +39,7 @@ var addressParts = regexp.MustCompile(`^(?:(https?|\*)://)?([\w.*-]+)(?::(\d{1,5
 // route follows all addresses of an unsealer.
 func (all *Unsealers) route(ctx context.Context, r *Report, u *Unsealer) (route unsealerRoute) {
 	c := NewCluster(ctx, all.target.Client, all.start.Namespace).reporting(r)
-	own := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: u.pod.Namespace}}
+	own := corev1.Pod{Namespace: u.pod.Namespace}
 	if u.Local {
 		own = all.start.pods()[0]
 	}

@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -55,14 +54,14 @@ func TestKeysThatARestartDeletes(t *testing.T) {
 					{Name: "sidecar", Command: []string{"sh", "-c", c.script}, VolumeMounts: mounts, Env: []corev1.EnvVar{{Name: "KEY"}}},
 				},
 				Volumes: []corev1.Volume{
-					{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
-					{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "keys"}}},
+					{Name: "scratch", EmptyDir: &corev1.EmptyDirVolumeSource{}},
+					{Name: "keys", Secret: &corev1.SecretVolumeSource{SecretName: "keys"}},
 				},
 			}
 			if c.initScript != "" {
 				spec.InitContainers = []corev1.Container{{Name: "init", Command: []string{"sh", "-c", c.initScript}, VolumeMounts: mounts}}
 			}
-			start := &Start{Pod: podspec.Pod{Namespace: "vault", Container: "vault", Spec: spec}}
+			start := &Start{Namespace: "vault", Container: "vault", Spec: spec}
 			all := &Unsealers{start: start, target: &target.Target{Client: fake.NewClientset()}}
 			all.add(t.Context(), &Unsealer{Local: true}, "vault", spec)
 			g := NewWithT(t)

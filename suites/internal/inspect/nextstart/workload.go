@@ -77,9 +77,8 @@ func (s *Start) pods() []corev1.Pod {
 	w := s.workload
 	var all []corev1.Pod
 	for i := range w.replicas {
-		pod := corev1.Pod{Spec: *s.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{
-			Namespace: s.Namespace, GenerateName: w.Name + "-", Labels: map[string]string{}, Annotations: w.template.Annotations,
-		}}
+		pod := corev1.Pod{Spec: *s.Spec.DeepCopy(),
+			Namespace: s.Namespace, GenerateName: w.Name + "-", Labels: map[string]string{}, Annotations: w.template.Annotations}
 		maps.Copy(pod.Labels, w.template.Labels)
 		if w.kind == statefulSet {
 			ordinal := strconv.Itoa(w.firstOrdinal + i)

@@ -6,14 +6,13 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 func TestSealTimer(t *testing.T) {
 	state := func(initialized, sealed bool, err error) target.PodState {
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-2"}}
+		pod := corev1.Pod{Name: "vault-2"}
 		return target.PodState{Pod: pod, Initialized: initialized, Sealed: sealed, Err: err}
 	}
 	silent, empty, sealed, open := state(false, false, errors.New("refused")), state(false, true, nil), state(true, true, nil), state(true, false, nil)

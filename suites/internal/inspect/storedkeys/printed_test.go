@@ -36,7 +36,7 @@ func TestPrintsKeys(t *testing.T) {
 		`o=$(vault operator init); vault operator unseal "$(echo "$o" | jq -r .keys[0])"`: false,
 		`log() { echo "$*"; }; o=$(vault operator init); log done`:                        false,
 		`set -x; set +x; o=$(vault operator init)`:                                        false,
-		`f() { f; f; }; f`:                                                                false,
+		`f() { f; f; }; f`: false,
 	} {
 		if got, _ := FollowKeys([]string{"/bin/sh", "-ec", script}, nil); got != want {
 			t.Errorf("%s: got %t, want %t", script, got, want)

@@ -32,12 +32,11 @@ func New(t *target.Target, template corev1.PodTemplateSpec, name, run string, ad
 		adapt(c)
 	}
 	AddEmptyStorage(spec)
-	return &corev1.Pod{Spec: *spec, ObjectMeta: metav1.ObjectMeta{
+	return &corev1.Pod{Spec: *spec,
 		Name:        name + "-0",
 		Namespace:   t.Namespace,
 		Labels:      labels.Merge(template.Labels, labels.Set{target.ManagedBy: target.ManagedByValue, target.RunLabel: run}),
-		Annotations: maps.Clone(template.Annotations),
-	}}
+		Annotations: maps.Clone(template.Annotations)}
 }
 
 // Job returns a Job whose pods have its labels, are not restarted, and stop at the deadline even if vaultproof is killed.
@@ -77,7 +76,7 @@ func AddEmptyStorage(spec *corev1.PodSpec) {
 
 // EmptyDir returns a volume that is an empty directory.
 func EmptyDir(name string) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}
+	return corev1.Volume{Name: name, EmptyDir: &corev1.EmptyDirVolumeSource{}}
 }
 
 // SetEnv appends variables, and removes earlier ones with the same names.

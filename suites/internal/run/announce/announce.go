@@ -94,8 +94,7 @@ func twice(ctx context.Context, address string, pause time.Duration, deliver fun
 
 // withoutURL removes the address, which may be a secret, from a request error.
 func withoutURL(err error, address string) error {
-	var request *url.Error
-	if errors.As(err, &request) {
+	if request, ok := errors.AsType[*url.Error](err); ok {
 		return request.Err
 	}
 	address = strings.TrimSuffix(address, "/")

@@ -36,10 +36,10 @@ func (m machine) run(trials int) *report.Report {
 		}
 		for trial := range trials {
 			took := func(ms float64) *float64 {
-				return report.MS(ms * stretch * math.Exp(0.35*m.random.NormFloat64()))
+				return new(ms * stretch * math.Exp(0.35*m.random.NormFloat64()))
 			}
 			elected := took(1800)
-			then := func(ms float64) *float64 { return report.MS(*elected + *took(ms)) }
+			then := func(ms float64) *float64 { return new(*elected + *took(ms)) }
 			f := report.Fault{
 				ID: fmt.Sprintf("%s#%d", id, trial+1), Check: id, Kind: "process-kill", Witness: "another uid",
 				Phases: report.Phases{Detected: took(40), Elected: elected, Labelled: then(120), Routed: then(200), FirstWrite: then(260), Unsealed: took(5000)},

@@ -80,10 +80,9 @@ func comparisons(faults []report.FaultOutages, window int, anchored bool) (all [
 		if len(reference) < leastReferenceRuns || len(then) == 0 {
 			continue
 		}
-		c := comparison{ranks: rank(now, then), Slowdown: report.Slowdown{
+		c := comparison{ranks: rank(now, then),
 			Check: f.Check, Kind: f.Kind, Runs: window, ReferenceRuns: len(reference),
-			NowMS: median(now), ThenMS: median(then),
-		}}
+			NowMS: median(now), ThenMS: median(then)}
 		c.ratio, c.lastRatio = ratio(c.NowMS, c.ThenMS), ratio(median(f.RunsMS[len(f.RunsMS)-1]), c.ThenMS)
 		if c.ThenMS > 0 {
 			c.Percent = math.Round((c.ratio - 1) * 100)

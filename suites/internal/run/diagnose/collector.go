@@ -55,7 +55,7 @@ func (c *Collector) AddEvent(event corev1.Event) {
 		at = event.Series.LastObservedTime.Time
 	}
 	text := shorten(event.Reason+": "+event.Message, maxRawLength)
-	e := entry{LogLine: report.LogLine{At: at, Source: "event " + event.InvolvedObject.Name, Text: text}, kind: notice}
+	e := entry{At: at, Source: "event " + event.InvolvedObject.Name, Text: text, kind: notice}
 	if event.Type == corev1.EventTypeWarning {
 		e.kind = problem
 	}
@@ -84,7 +84,7 @@ func (c *Collector) AddPod(pod *corev1.Pod, isVault bool) {
 var stopCodes = []int32{0, 137, 143, 255}
 
 func (c *Collector) addExit(pod *corev1.Pod, container string, exit *corev1.ContainerStateTerminated) {
-	e := entry{LogLine: report.LogLine{At: exit.FinishedAt.Time, Source: pod.Name + "/" + container}, pod: pod.Name, kind: stopped}
+	e := entry{At: exit.FinishedAt.Time, Source: pod.Name + "/" + container, pod: pod.Name, kind: stopped}
 	e.Text = fmt.Sprintf("container %s of %s exited with code %d", container, pod.Name, exit.ExitCode)
 	if kube.OOMKilled(exit) {
 		limits := kube.Container(pod.Spec, container).Resources.Limits

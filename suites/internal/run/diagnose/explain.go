@@ -47,7 +47,7 @@ func (c *Collector) Explain(f *report.Fault, t Trial) {
 func describe(f *report.Fault, entries []entry, t Trial) {
 	d := f.Diagnosis
 	if i := slices.IndexFunc(d.Loads, func(l report.Loading) bool { return l.Complete }); i >= 0 {
-		f.ElectionMS, f.LoadingMS = report.MS(max(0, d.Loads[0].FromMS)), report.MS(d.Loads[i].ToMS-d.Loads[i].FromMS)
+		f.ElectionMS, f.LoadingMS = new(max(0, d.Loads[0].FromMS)), new(d.Loads[i].ToMS-d.Loads[i].FromMS)
 	}
 	stage, sentence := f.LongestStage()
 	rankEntries(entries, stage)

@@ -55,7 +55,7 @@ func keyLines(f report.Fault) (texts []string) {
 
 func exited(at time.Time, code int32, reason string) *corev1.Pod {
 	exit := &corev1.ContainerStateTerminated{ContainerID: at.String(), FinishedAt: metav1.NewTime(at), ExitCode: code, Reason: reason}
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-2"}, Status: corev1.PodStatus{
+	return &corev1.Pod{Name: "vault-2", Status: corev1.PodStatus{
 		ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", LastTerminationState: corev1.ContainerState{Terminated: exit}}},
 	}}
 }
@@ -125,7 +125,7 @@ func TestOnlyOOMKillsOfTheRunAreNamed(t *testing.T) {
 func TestAFloodOfLinesIsBounded(t *testing.T) {
 	g, c := NewWithT(t), new(Collector)
 	for i := range maxEntries + 1 {
-		c.add(&entry{LogLine: report.LogLine{At: injected, Text: fmt.Sprint(i, strings.Repeat(` "some" <line> +`, 30))}})
+		c.add(&entry{At: injected, Text: fmt.Sprint(i, strings.Repeat(` "some" <line> +`, 30))})
 	}
 	replay(t, c, "takeover-text.log", injected, 1)
 	g.Expect(len(c.entries)).To(BeNumerically("<", maxEntries))

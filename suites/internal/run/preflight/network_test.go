@@ -7,7 +7,6 @@ import (
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
@@ -22,19 +21,19 @@ import (
 // defaultDeny returns a Vault with one pod, in a namespace that admits no traffic.
 func defaultDeny(more ...runtime.Object) (*target.Target, *fake.Clientset) {
 	client := fake.NewClientset(append(more,
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "secrets"}},
-		&networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "secrets", Name: "default-deny"}},
+		&corev1.Namespace{Name: "secrets"},
+		&networkingv1.NetworkPolicy{Namespace: "secrets", Name: "default-deny"},
 		&corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "secrets", Name: "vault-0"},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{Name: "api", ContainerPort: 8200}}}}},
-			Status:     corev1.PodStatus{PodIP: "192.0.2.5"},
+			Namespace: "secrets", Name: "vault-0",
+			Spec:   corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{Name: "api", ContainerPort: 8200}}}}},
+			Status: corev1.PodStatus{PodIP: "192.0.2.5"},
 		},
 	)...)
 	return &target.Target{Client: client, Namespace: "secrets", Selector: labels.Everything()}, client
 }
 
 func networkPolicy(t *testing.T, namespace, spec string) *networkingv1.NetworkPolicy {
-	policy := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "other"}}
+	policy := &networkingv1.NetworkPolicy{Namespace: namespace, Name: "other"}
 	testutil.Must(t, yaml.UnmarshalStrict([]byte(spec), &policy.Spec))
 	return policy
 }
@@ -66,7 +65,7 @@ func TestIngressRulesForTheProber(t *testing.T) {
 
 func TestEgressOfTheProbersNamespace(t *testing.T) {
 	vault, _ := defaultDeny(
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: probe.DefaultNamespace}},
+		&corev1.Namespace{Name: probe.DefaultNamespace},
 		networkPolicy(t, "secrets", "ingress: [{}]"), networkPolicy(t, probe.DefaultNamespace, "policyTypes: [Egress]"),
 	)
 	testutil.WantError(t, t.Name(), Network(t.Context(), vault, target.Traits{}).Err(), "other in namespace vaultproof-system (egress)")

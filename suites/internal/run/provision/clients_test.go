@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -20,8 +19,8 @@ func TestClientsOf(t *testing.T) {
 	vault := map[string]string{"app": "vault"}
 	found := &target.Target{
 		Client: fake.NewClientset(&corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "vault-0", Labels: vault},
-			Spec:       corev1.PodSpec{NodeName: "node-a"}, Status: corev1.PodStatus{PodIP: "10.0.0.1"},
+			Namespace: "ns", Name: "vault-0", Labels: vault,
+			Spec: corev1.PodSpec{NodeName: "node-a"}, Status: corev1.PodStatus{PodIP: "10.0.0.1"},
 		}),
 		Namespace: "ns", Selector: labels.SelectorFromSet(vault), ActiveService: "vault-active", ServerName: "vault.example.org", CA: []byte("pem"),
 	}
@@ -44,7 +43,7 @@ func TestClientsOf(t *testing.T) {
 
 // Operations without an engine are omitted.
 func TestMix(t *testing.T) {
-	if mix := (&Access{Options: probe.Options{Engines: probe.Engines{Transit: "transit", SSH: "ssh"}}}).Mix(25); mix.Registers != 25 || mix.Transit == 0 || mix.Leases == 0 {
+	if mix := (&Access{Engines: probe.Engines{Transit: "transit", SSH: "ssh"}}).Mix(25); mix.Registers != 25 || mix.Transit == 0 || mix.Leases == 0 {
 		t.Errorf("with all engines the mix is %+v", mix)
 	}
 	if mix := (&Access{}).Mix(25); mix.Registers != 25 || mix.Transit != 0 || mix.Leases != 0 {
@@ -60,11 +59,11 @@ func TestClientsOfAVaultWithoutTLS(t *testing.T) {
 		"linkerd-proxy": {Namespace: "ns", PodDomain: "internal.ns.svc", Annotations: map[string]string{"linkerd.io/inject": "enabled"}},
 	} {
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "vault-0", Labels: labels.Merge(vault, labels.Set{istioRevision: "canary"})},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "vault"}, {Name: proxy}}},
+			Namespace: "ns", Name: "vault-0", Labels: labels.Merge(vault, labels.Set{istioRevision: "canary"}),
+			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "vault"}, {Name: proxy}}},
 		}
 		found := &target.Target{
-			Client: fake.NewClientset(&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "vault"}}), Plaintext: true,
+			Client: fake.NewClientset(&appsv1.StatefulSet{Namespace: "ns", Name: "vault"}), Plaintext: true,
 			Namespace: "ns", StatefulSet: "vault", Selector: labels.SelectorFromSet(vault), ActiveService: "vault-active", HeadlessService: "internal",
 		}
 		got, err := clientsOf(t.Context(), found)

@@ -197,8 +197,8 @@ func TestAFailureIsAFindingOnlyIfVaultRejectsAClientsRequest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			compared := comparison{result: &Result{Compared: map[Area]int{}}}
-			compared.addRequest(recordedProbe{probe: probe{hypothetical: c.hypothetical}}, "GET /v1/a",
-				&observation{status: status{code: c.before}, setup: c.setup}, &observation{status: status{code: c.after}, setup: c.setup})
+			compared.addRequest(recordedProbe{hypothetical: c.hypothetical}, "GET /v1/a",
+				&observation{code: c.before, setup: c.setup}, &observation{code: c.after, setup: c.setup})
 			g, result := NewWithT(t), compared.finish()
 			g.Expect(len(result.Broken) > 0).To(Equal(c.broken), "broken")
 			g.Expect(len(result.Changed) > 0).To(Equal(c.changed), "changed")
@@ -273,8 +273,8 @@ func TestTheTimeLimitIsListed(t *testing.T) {
 
 func TestAnUnreadableSecretFailsABackup(t *testing.T) {
 	resultOf := func(code int) *Result {
-		read := &observation{request: get("kv/app").String(), status: status{code: code}}
-		return (&Baseline{probes: []recordedProbe{{probe: probe{area: KV}, observed: []*observation{read}}}}).Result()
+		read := &observation{request: get("kv/app").String(), code: code}
+		return (&Baseline{probes: []recordedProbe{{area: KV, observed: []*observation{read}}}}).Result()
 	}
 	g := NewWithT(t)
 	g.Expect(resultOf(http.StatusInternalServerError).Broken).To(ConsistOf(HaveField("Request", "GET /v1/kv/app")))

@@ -26,7 +26,7 @@ import (
 // withoutCloudSettings hides this machine's endpoints and credentials from a test.
 func withoutCloudSettings(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
-	for _, name := range strings.Fields(`AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_PROFILE
+	for name := range strings.FieldsSeq(`AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_PROFILE
 		AWS_ACCESS_KEY_ID AWS_ACCESS_KEY AWS_SECRET_ACCESS_KEY AWS_SECRET_KEY AWS_SESSION_TOKEN AWS_CONFIG_FILE
 		AWS_SHARED_CREDENTIALS_FILE STORAGE_EMULATOR_HOST GOOGLE_APPLICATION_CREDENTIALS GCE_METADATA_HOST`) {
 		t.Setenv(name, "")
@@ -101,7 +101,7 @@ func startS3(t *testing.T) *minio.Client {
 		"server", "-ip=127.0.0.1", "-master.telemetry=false", "-dir=" + dir, "-master.volumeSizeLimitMB=16", "-volume.minFreeSpace=0",
 		"-s3", "-s3.config=" + identities, "-s3.port.iceberg=0", fmt.Sprint("-s3.port=", port),
 	}
-	for _, name := range strings.Fields("s3.port.grpc master.port master.port.grpc volume.port volume.port.grpc filer.port filer.port.grpc") {
+	for name := range strings.FieldsSeq("s3.port.grpc master.port master.port.grpc volume.port volume.port.grpc filer.port filer.port.grpc") {
 		args = append(args, fmt.Sprintf("-%s=%d", name, testprogram.Port(t)))
 	}
 	withoutCloudSettings(t)

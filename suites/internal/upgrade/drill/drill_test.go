@@ -10,7 +10,6 @@ import (
 
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -59,7 +58,7 @@ func TestAnInterruptEndsTheWaitForAPipe(t *testing.T) {
 
 func TestOnlyTheStackNeedsNoArgument(t *testing.T) {
 	g, d := NewWithT(t), &drill{}
-	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "vault-custody", Namespace: "vault"}, Data: map[string]string{"prefix": "a"}}
+	settings := &corev1.ConfigMap{Name: "vault-custody", Namespace: "vault", Data: map[string]string{"prefix": "a"}}
 	fromStack := func(namespace string) (*rehearse.Archive, error) {
 		return d.fromStack(t.Context(), &target.Target{Client: fake.NewClientset(settings), Namespace: namespace})
 	}

@@ -68,7 +68,7 @@ func TestTheRunOnKindIsPartOfTheVerdict(t *testing.T) {
 			`Clients followed the active pod.*Longest outage on kind: 1.20 s.*failover.html lists 1 substitution`},
 		"routing is broken": {breakRouting, upgrade.No, `1 finding blocks.*ACT-02: .*routes to a standby`},
 		"only a promise is violated": {func(k *kindCluster) {
-			violation := report.Violation{Check: "ACT-09", Finding: report.Finding{Observed: []string{"two active labels"}}}
+			violation := report.Violation{Check: "ACT-09", Observed: []string{"two active labels"}}
 			k.tested.Promises[0].Status, k.tested.Promises[0].Violations = report.Violated, []report.Violation{violation}
 		}, upgrade.No, `1 finding blocks.*two active labels`},
 		"a write is lost":        {func(k *kindCluster) { k.tested.Faults[0].AckedWritesLost = 2 }, upgrade.No, `1 finding blocks.*lost 2 writes`},

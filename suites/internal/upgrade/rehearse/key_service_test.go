@@ -18,8 +18,8 @@ func TestOnlyADedicatedKeyServiceIsAllowed(t *testing.T) {
 		s := corev1.Service{Spec: corev1.ServiceSpec{
 			ClusterIP: ip, ClusterIPs: []string{ip}, Selector: map[string]string{"app": "transit"},
 			Ports: []corev1.ServicePort{{Port: 443, TargetPort: intstr.FromInt32(8200)}},
-		}}
-		s.Namespace = "keys"
+		},
+			Namespace: "keys"}
 		if balancer != "" {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: balancer}}
 		}

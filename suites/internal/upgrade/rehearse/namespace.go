@@ -94,11 +94,10 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 	if inSandbox { // keeps the cluster's egress closed while the copy exists, and removes it with the sandbox
 		labels[target.SandboxLabel] = t.Namespace
 	}
-	p.created, err = t.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+	p.created, err = t.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{
 		Name:        p.name,
 		Labels:      labels,
-		Annotations: map[string]string{"vaultproof.dev/until": until.UTC().Format(time.RFC3339)},
-	}}, metav1.CreateOptions{})
+		Annotations: map[string]string{"vaultproof.dev/until": until.UTC().Format(time.RFC3339)}}, metav1.CreateOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("%w: creating a namespace for the copies: %w", ErrCluster, err)
 	}

@@ -49,7 +49,7 @@ func TestAnotherEgressPolicyEndsTheRehearsal(t *testing.T) {
 		"other-pods": {networkingv1.NetworkPolicySpec{PolicyTypes: egress, Egress: subnet, PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}}, false},
 	} {
 		cluster := clusterWith(t, map[string]any{"/apis/networking.k8s.io/v1/namespaces/copies/networkpolicies": networkingv1.NetworkPolicyList{
-			Items: []networkingv1.NetworkPolicy{{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: c.spec}},
+			Items: []networkingv1.NetworkPolicy{{Name: name, Spec: c.spec}},
 		}})
 		copied := &copies{rehearsalNamespace: &rehearsalNamespace{t: cluster, name: "copies"}, pods: make([]corev1.Pod, 1)}
 		if err := copied.checkPolicies(t.Context()); (err != nil) != c.open || errors.Is(err, errForeignPolicy) != c.open {

@@ -151,11 +151,11 @@ func (a *sealAccess) applyTo(spec *corev1.PodSpec, secret string) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.variables)) {
 		testpod.SetEnv(vault, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-			LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: name,
+			Name: secret, Key: name,
 		}}})
 	}
 	if len(a.files) > 0 {
-		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: sealSecret, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret}}})
+		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: sealSecret, Secret: &corev1.SecretVolumeSource{SecretName: secret}})
 		vault.VolumeMounts = append(vault.VolumeMounts, corev1.VolumeMount{Name: sealSecret, MountPath: sealDir, ReadOnly: true})
 	}
 	spec.HostAliases = nil

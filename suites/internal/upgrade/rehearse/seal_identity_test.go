@@ -26,9 +26,8 @@ import (
 func runWithCredential(t *testing.T, a *sealAccess, do func() error) Trial {
 	t.Helper()
 	trial, err := a.withCredential(t.Context(), "vault", func() (Trial, error) {
-		var refused *refusal
 		err := do()
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*refusal](err); ok {
 			return Trial{Stopped: true, Refused: []Hit{{Where: refused.Where, What: refused.What}}}, nil
 		}
 		return Trial{}, err

@@ -55,7 +55,7 @@ func (r *Result) AddTo(all *report.Report) {
 		all.Upgrade.Limited = LimitedNotice
 	}
 	if r.Outage > 0 {
-		all.Upgrade.OutageMS = report.MS(r.Outage * 1000)
+		all.Upgrade.OutageMS = new(r.Outage * 1000)
 	}
 	if r.Back.Whole > 0 && len(r.Back.Refused) == 0 && !r.Drill {
 		all.Upgrade.RollbackMS = r.Back.Open * 1000

@@ -180,7 +180,7 @@ func (p *rehearsalNamespace) postgresSpec(password string) corev1.PodSpec {
 	c.Env = []corev1.EnvVar{{Name: "POSTGRES_PASSWORD", Value: password}, {Name: "PGDATA", Value: data + "/main"}}
 	c.VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: data}, {Name: "run", MountPath: "/var/run/postgresql"}}
 	c.StartupProbe = &corev1.Probe{
-		ProbeHandler:  corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"pg_isready", "-q", "-h", "127.0.0.1", "-U", "postgres"}}},
+		Exec:          &corev1.ExecAction{Command: []string{"pg_isready", "-q", "-h", "127.0.0.1", "-U", "postgres"}},
 		PeriodSeconds: 1, TimeoutSeconds: 5, FailureThreshold: int32(standInTimeout / time.Second),
 	}
 	return spec

@@ -21,7 +21,7 @@ const onDelete, rolling = appsv1.OnDeleteStatefulSetStrategyType, appsv1.Rolling
 
 // cluster has a StatefulSet and one pod with the old image.
 func cluster(live *appsv1.StatefulSet) (*target.Target, *fake.Clientset) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "keeper", Name: "safe-0"}, Spec: statefulSet(oldImage, onDelete).Spec.Template.Spec}
+	pod := &corev1.Pod{Namespace: "keeper", Name: "safe-0", Spec: statefulSet(oldImage, onDelete).Spec.Template.Spec}
 	client := fake.NewClientset(live, pod)
 	return &target.Target{Client: client, Config: &rest.Config{}, Namespace: "keeper", StatefulSet: "safe", Container: "vault", Selector: labels.Everything()}, client
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -120,7 +119,7 @@ func waiting(pod *corev1.Pod, container string) string {
 }
 
 func (l *live) replace(ctx context.Context, m member) error {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: m.name, UID: types.UID(m.uid)}}
+	pod := &corev1.Pod{Namespace: l.Namespace, Name: m.name, UID: types.UID(m.uid)}
 	err := l.gate.permit.Delete(ctx, pod)
 	if kube.IgnoreReplaced(err) != nil {
 		return fmt.Errorf("deleting pod %s/%s: %w", l.Namespace, m.name, err)

@@ -17,7 +17,7 @@ import (
 const oldImage, newImage = "hashicorp/vault:1.21.4", "hashicorp/vault:2.0.1"
 
 func statefulSet(image string, strategy appsv1.StatefulSetUpdateStrategyType) *appsv1.StatefulSet {
-	s := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "keeper", Name: "safe"}}
+	s := &appsv1.StatefulSet{Namespace: "keeper", Name: "safe"}
 	s.Spec.UpdateStrategy.Type = strategy
 	s.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: image}}
 	return s

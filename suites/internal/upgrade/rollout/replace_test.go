@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -28,7 +27,7 @@ func TestDiagnoseBlamesTheManifestsOnlyForTheirOwnFailures(t *testing.T) {
 		"not have image":   {container(corev1.ContainerStatus{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}}), upgrade.Unsure},
 		"Insufficient cpu": {corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "Insufficient cpu"}}}, upgrade.Unsure},
 	} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: "vault-0", UID: "new"}, Status: c.status}
+		pod := &corev1.Pod{Namespace: "team", Name: "vault-0", UID: "new", Status: c.status}
 		vault := &target.Target{Client: fake.NewClientset(pod), Namespace: "team", Selector: labels.Everything()}
 		pods := byAge{live: &live{Target: vault}, old: []member{{uid: "old"}}}
 		if answer, reason := pods.diagnose(t.Context(), errors.New("pod vault-0 is sealed")); answer != c.answer || !strings.Contains(reason, want) {

@@ -74,7 +74,7 @@ func (r *Result) impact() *report.Upgrade {
 	for _, o := range c.Outages {
 		longest = max(longest, o.Took)
 	}
-	u.OutageMS, u.BudgetMS, u.Writes, u.LostWrites = report.MS(longest*1000), c.Budget*1000, c.Acknowledged, len(c.Lost)
+	u.OutageMS, u.BudgetMS, u.Writes, u.LostWrites = new(longest*1000), c.Budget*1000, c.Acknowledged, len(c.Lost)
 	return u
 }
 

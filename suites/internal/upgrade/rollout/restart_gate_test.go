@@ -26,12 +26,12 @@ func TestCordonStopsAnUpgradeBetweenPods(t *testing.T) {
 		"vault-2": {[]string{"vault-2", "vault-1", "vault-0"}, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}
-			set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
+			node := &corev1.Node{Name: "n"}
+			set := &appsv1.StatefulSet{Namespace: "vault", Name: "vault"}
 			owner := []metav1.OwnerReference{{Kind: "StatefulSet", Name: "vault", Controller: new(true)}}
 			client := fake.NewClientset(node, set, &corev1.Pod{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, OwnerReferences: owner},
-				Spec:       corev1.PodSpec{NodeName: "n", Containers: []corev1.Container{{Name: "vault"}}},
+				Namespace: "vault", Name: name, OwnerReferences: owner,
+				Spec: corev1.PodSpec{NodeName: "n", Containers: []corev1.Container{{Name: "vault"}}},
 			})
 			s, r, _ := three(0)
 			vault := &target.Target{Client: client, Namespace: "vault", Container: "vault", Selector: labels.Everything()}
