@@ -357,5 +357,5 @@ E2E = VAULTPROOF_YES=true $(foreach name,VP CLUSTER IMAGES SEED SETUPS RELEASE F
 e2e: go ## Run an end-to-end test of .ci/e2e.yaml (NAME=its name or all, ARGS=its flags); without NAME, list them
 	@$(E2E) '$(NAME)' $(ARGS)
 
-figures: ## Measure the README's outages (VAULT_CHART=a checkout of HashiCorp's chart); deletes the stack's data
+figures: ## Measure the outages in suites/FAILOVER.md (VAULT_CHART=a checkout of HashiCorp's chart); deletes the stack's data
 	@$(AGAIN) e2e NAME=size E2E_TIMEOUT=3h ARGS='-test.run=NONE -test.bench=Figures $(ARGS)'

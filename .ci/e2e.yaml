@@ -414,10 +414,10 @@
   package: ./suites/internal/e2e/gameday
   prepare: command -v prometheus || sudo apt-get install -y -qq --no-install-recommends prometheus
   cases:
-    - {estimate: 4.7, run: TestHeldZoneLossFiresItsAlert}
-    - {estimate: 1, run: (TestDeletedRuleFailsTheRun|TestUnreachablePrometheusIsInconclusive)}
     - {estimate: 4, run: TestKilledRunLeavesNoFault}
+    - {estimate: 4.7, run: TestHeldZoneLossFiresItsAlert}
     - {estimate: 1.5, run: TestExpressionEndsTheFault}
+    - {estimate: 1, run: (TestDeletedRuleFailsTheRun|TestUnreachablePrometheusIsInconclusive)}
 
 - name: degraded
   purpose: The stack fails over from a degraded pod, but never needlessly. ARGS="--trials 1 --hold 20s" is shorter.
@@ -511,7 +511,7 @@
     - {estimate: 1.5, run: TestRestarts/deletions}
     - {estimate: 2, run: TestRestarts/sidecar}
 
-# The package also has the benchmark that prints the README's figures: see its doc.go.
+# The package also has the benchmark that prints the measured outages: see its doc.go.
 - name: size
   purpose: A large Vault is filled and tested within its time and memory. The data stays until `make cluster-down`.
   timeout: 40

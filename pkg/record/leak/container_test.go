@@ -61,7 +61,8 @@ func TestBombIsAFinding(t *testing.T) {
 func TestDepthIsLimited(t *testing.T) {
 	s := newScanner(t)
 	nested := func(levels int) []byte {
-		b := []byte("token=hvs.CAESIHexampleexample")
+		// gzip stores a short text as it is, and the scanner would then find it in the outer levels too.
+		b := []byte("token=hvs.CAESIHexampleexample" + strings.Repeat(" ", 1000))
 		for range levels {
 			b = pack(t, b, gzipped)
 		}

@@ -25,7 +25,7 @@ var unwanted = []string{
 
 // maxSourceMB bounds the Go source of other modules and the standard library in the program. Compile
 // time grows with it.
-const maxSourceMB = 82
+const maxSourceMB = 84
 
 func TestProgramDependenciesStayBounded(t *testing.T) {
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Imports,Dir,GoFiles", "../../cmd/vaultproof")

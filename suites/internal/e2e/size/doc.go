@@ -6,7 +6,7 @@
 //	1,000 mounts, 20,000 leases, 300 MB  267 s, 255 MiB  189 s, 208 MiB  243 s, 246 MiB
 //	a tenth of that                      22 s, 336 MiB   25 s, 181 MiB   189 s, 206 MiB
 //
-// # The README's figures
+// # The measured outages
 //
 // BenchmarkFigures runs the stack and HashiCorp's hardened chart on the same nodes, and injects each fault into them
 // in alternation. It fills both, measures them, recreates them empty, and measures them again. This deletes the

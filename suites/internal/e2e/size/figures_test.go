@@ -66,7 +66,7 @@ func listFlag[Name ~string](name string, all ...Name) *[]Name {
 	return &selected
 }
 
-// BenchmarkFigures prints the README's table of outages. It fails if a fault has no witness, a Vault does not recover,
+// BenchmarkFigures prints the manual's table of outages. It fails if a fault has no witness, a Vault does not recover,
 // or a write is lost. It does not assert any duration, because those depend on the machine.
 func BenchmarkFigures(b *testing.B) {
 	if *trials < 1 {

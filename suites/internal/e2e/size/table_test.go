@@ -68,7 +68,7 @@ func (t *table) String() string {
 	lines := []string{
 		fmt.Sprintf("Median outage (range) and median failed requests of %d trials:", *trials),
 		"",
-		"| fault | hardened stack: empty | in use | HashiCorp's chart, [hardened](deploy/chart/README.md): empty | in use |",
+		"| fault | hardened stack: empty | in use | HashiCorp's chart, [hardened](../deploy/chart/README.md): empty | in use |",
 		"| --- | --: | --: | --: | --: |",
 	}
 	for _, f := range *faults {
