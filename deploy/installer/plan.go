@@ -15,8 +15,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/deploy/images/publish"
 	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
+	"github.com/vaultproof/vaultproof/deploy/internal/publish"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube"

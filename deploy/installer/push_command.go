@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/vaultproof/vaultproof/deploy/images/publish"
+	"github.com/vaultproof/vaultproof/deploy/internal/publish"
 )
 
 // PushOptions configures PushImages.

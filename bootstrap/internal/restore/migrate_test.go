@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/migrationtest"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/migration"
-	"github.com/vaultproof/vaultproof/bootstrap/migration/migrationtest"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/deploy/images/publish/internal/sbom"
+	"github.com/vaultproof/vaultproof/deploy/internal/sbom"
 )
 
 // aRegistry starts a local registry and returns its host.

@@ -22,7 +22,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/deploy/images/publish/internal/sbom"
+	"github.com/vaultproof/vaultproof/deploy/internal/sbom"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
