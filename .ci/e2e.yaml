@@ -412,7 +412,7 @@
   timeout: 25
   needs: stack
   package: ./suites/internal/e2e/gameday
-  prepare: command -v prometheus || sudo apt-get install -y -qq --no-install-recommends prometheus
+  prepare: command -v prometheus || $(command -v sudo) apt-get install -y -qq --no-install-recommends prometheus
   cases:
     - {estimate: 4, run: TestKilledRunLeavesNoFault}
     - {estimate: 4.7, run: TestHeldZoneLossFiresItsAlert}
