@@ -12,6 +12,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 )
 
+// maxChartFile limits each file of a chart, which is read into memory.
+const maxChartFile = 5 << 20
+
 // readDirectory returns the files of a chart. Helm's own loader follows symbolic links out of the directory, and blocks
 // on a named pipe.
 func readDirectory(dir string) (files []*archive.BufferedFile, err error) {
@@ -42,8 +45,8 @@ func readDirectory(dir string) (files []*archive.BufferedFile, err error) {
 			return fmt.Errorf("%s is a symbolic link that is absolute, is broken or leaves the chart: replace it with a copy", name)
 		case info.IsDir():
 			return fs.WalkDir(root.FS(), name, visit)
-		case !info.Mode().IsRegular() || info.Size() > archive.MaxDecompressedFileSize:
-			return fmt.Errorf("%s is not a regular file of at most %s: remove it", name, bounded.Size(archive.MaxDecompressedFileSize))
+		case !info.Mode().IsRegular() || info.Size() > maxChartFile:
+			return fmt.Errorf("%s is not a regular file of at most %s: remove it", name, bounded.Size(maxChartFile))
 		}
 		data, err := root.ReadFile(name)
 		files = append(files, &archive.BufferedFile{Name: name, Data: bytes.TrimPrefix(data, []byte("\ufeff"))})
