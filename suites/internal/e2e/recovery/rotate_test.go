@@ -54,7 +54,9 @@ func TestRotateTheKeys(t *testing.T) {
 	// A standby takes over with the new encryption key, and the new pod unseals with the new keys.
 	s.run("kubectl delete pod -n vault " + active)
 	s.requireThreeVoters()
-	passed := harness.Certify(t, harness.Reports(t, t.Name(), "rotated"), "--run-checks", "OPS-03,OPS-19").Run()
+	// Only a run on the kind cluster can read the key store's access log.
+	passed := harness.Command(t, "certify", "--cluster", harness.Cluster(), "--images", harness.Images(),
+		"--artifacts", harness.Reports(t, t.Name(), "rotated"), "--run-checks", "OPS-03,OPS-19").Run()
 	s.Expect(passed.ExitCode()).To(BeZero(), passed.Output())
 
 	// Without the newest versions, the key store is as after a manual rekey whose keys were not stored.
