@@ -25,7 +25,7 @@ var unwanted = []string{
 
 // maxSourceMB bounds the Go source of other modules and the standard library in the program. Compile
 // time grows with it.
-const maxSourceMB = 84
+const maxSourceMB = 83
 
 func TestProgramDependenciesStayBounded(t *testing.T) {
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Imports,Dir,GoFiles", "../../cmd/vaultproof")

@@ -67,10 +67,14 @@ func TestManifestTextIsEscaped(t *testing.T) {
 	if err != nil || result.Count(Error) != 1 {
 		t.Fatalf("got %v, %+v", err, result)
 	}
-	// A mention and a URL are harmless in a code span, where a backtick precedes them.
+	// A mention and a URL are harmless in a code span, and nowhere else.
+	outsideSpans := func(w io.Writer) error {
+		_, err := strings.NewReplacer("`@team`", "", "`https://example.com`", "").WriteString(w, written(t, result.WriteMarkdown))
+		return err
+	}
 	for forbidden, write := range map[string]func(io.Writer) error{
 		"\x1b": result.WriteText, "\n::": result.WriteGitHub, "a,b: c.yaml,line": result.WriteGitHub,
-		"<img>": result.WriteMarkdown, "[a]": result.WriteMarkdown, " @team": result.WriteMarkdown, "(https://": result.WriteMarkdown,
+		"<img>": result.WriteMarkdown, "[a]": result.WriteMarkdown, "@team": outsideSpans, "https://": outsideSpans,
 		"a,b: c.yaml\"": func(w io.Writer) error { return result.WriteSARIF(w, "") },
 	} {
 		if got := written(t, write); strings.Contains(got, forbidden) || strings.Contains(got, token) {
