@@ -49,9 +49,12 @@ func (w *Watch) AwaitQuiet(ctx context.Context, names []string) {
 func (w *Watch) isActive(names []string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.ContainsFunc(w.episodes, func(e *episode) bool {
-		return e.ended.IsZero() && slices.Contains(names, string(e.labels[model.AlertNameLabel]))
-	})
+	for _, e := range w.active {
+		if slices.Contains(names, string(e.labels[model.AlertNameLabel])) {
+			return true
+		}
+	}
+	return false
 }
 
 // during also reports whether Prometheus has answered since the end of the fault.

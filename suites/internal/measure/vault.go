@@ -90,7 +90,7 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Vault, error
 	return On(found, opts), nil
 }
 
-// InSandbox returns the Vault of a deployed sandbox; artifacts is as in [Options].
+// InSandbox returns the Vault of a deployed sandbox. It sets Power, Disposable and Yes in opts.
 func InSandbox(ctx context.Context, s *sandbox.Sandbox, opts Options) (*Vault, error) {
 	found, err := s.Vault(ctx)
 	if err != nil {
