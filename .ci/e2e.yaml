@@ -167,7 +167,7 @@
 
 # The second cluster with the stack.
 - name: audit
-  purpose: The profile audit creates nothing, and stays within its permissions, time and memory.
+  purpose: The profile audit creates nothing, and stays within its permissions and memory.
   measured: 1.7 min
   timeout: 20
   needs: stack

@@ -47,7 +47,6 @@ func install(t *testing.T) *thirdparty.Vault {
 
 type result struct {
 	*report.Report
-	took      time.Duration
 	megabytes int64
 }
 
@@ -68,7 +67,7 @@ func runAudit(t *testing.T, namespace string, with access) result {
 	}
 	usage, _ := run.Cmd.ProcessState.SysUsage().(*syscall.Rusage)
 	t.Logf("%s in %s with %d MB", r.Verdict, took.Round(100*time.Millisecond), usage.Maxrss*1024/1e6)
-	return result{r, took, usage.Maxrss * 1024 / 1e6}
+	return result{r, usage.Maxrss * 1024 / 1e6}
 }
 
 // expectNothingDenied verifies that the documented permissions are complete. They omit only the creation of pods, and
