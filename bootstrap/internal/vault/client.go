@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -190,17 +189,10 @@ func (c *Client) As(token []byte) (*api.Client, error) {
 }
 
 // Denied reports whether err is a 403 from Vault: the token is invalid or lacks permission.
-func Denied(err error) bool { return status(err) == http.StatusForbidden }
-
-func status(err error) int {
-	if re, ok := errors.AsType[*api.ResponseError](err); ok {
-		return re.StatusCode
-	}
-	return 0
-}
+func Denied(err error) bool { return vaultclient.HasStatus(err, http.StatusForbidden) }
 
 // Invalid reports whether err is a 400 from Vault.
-func Invalid(err error) bool { return status(err) == http.StatusBadRequest }
+func Invalid(err error) bool { return vaultclient.HasStatus(err, http.StatusBadRequest) }
 
 // refusals are Vault's error messages for a malformed unseal key.
 var refusals = []string{"must be a valid hex or base64 string", "key is shorter than minimum", "key is longer than maximum"}

@@ -135,9 +135,3 @@ func (c *caller) share(ctx context.Context, path string, share []byte, nonce str
 	defer clear(body)
 	return c.attempt(ctx, http.MethodPut, path, body)
 }
-
-// hasStatus reports whether err is a Vault response with the given HTTP status.
-func hasStatus(err error, status int) bool {
-	var answer *api.ResponseError
-	return errors.As(err, &answer) && answer.StatusCode == status
-}

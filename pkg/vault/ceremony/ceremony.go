@@ -90,7 +90,7 @@ func (c *caller) begin(ctx context.Context) (*attempt, error) {
 			"\"vault operator generate-root -cancel\"", ErrBusy, now.Progress, now.Required)
 	}
 	begun, err := c.attempt(ctx, http.MethodPut, attemptPath, []byte(`{}`))
-	if hasStatus(err, http.StatusBadRequest) { // another client started one between the two calls
+	if vaultclient.HasStatus(err, http.StatusBadRequest) { // another client started one between the two calls
 		return nil, fmt.Errorf("%w: Vault responded: %w", ErrBusy, err)
 	} else if err != nil {
 		return nil, fmt.Errorf("starting root token generation: %w", wrapDenied(err))
@@ -155,7 +155,7 @@ func (c *caller) anyOf(ctx context.Context, begun *attempt, shares [][]byte, lef
 func (c *caller) submitSet(ctx context.Context, nonce string, shares [][]byte) (*attempt, error) {
 	for _, share := range shares {
 		now, err := c.share(ctx, updatePath, share, nonce)
-		if hasStatus(err, http.StatusBadRequest) {
+		if vaultclient.HasStatus(err, http.StatusBadRequest) {
 			return nil, fmt.Errorf("%w: Vault rejected them: %w", ErrShares, err)
 		} else if err != nil {
 			return nil, fmt.Errorf("submitting an unseal key: %w", err)
@@ -215,7 +215,7 @@ func Revoke(ctx context.Context, client *api.Client) error {
 	switch _, err := client.Auth().Token().LookupSelfWithContext(ctx); {
 	case err == nil:
 		return errors.New("the root token is still valid after Vault revoked it")
-	case !hasStatus(err, http.StatusForbidden):
+	case !vaultclient.HasStatus(err, http.StatusForbidden):
 		return fmt.Errorf("verifying that the root token is revoked: %w", err)
 	}
 	return nil
@@ -249,7 +249,7 @@ func trimPadding(b []byte) []byte {
 
 // wrapDenied wraps an authentication or authorization error in ErrDenied.
 func wrapDenied(err error) error {
-	if hasStatus(err, http.StatusForbidden) || hasStatus(err, http.StatusUnauthorized) {
+	if vaultclient.HasStatus(err, http.StatusForbidden, http.StatusUnauthorized) {
 		return fmt.Errorf("%w (Vault 2.0 and later require a token with the update capability on sys/generate-root/*): %w", ErrDenied, err)
 	}
 	return err

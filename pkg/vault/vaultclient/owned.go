@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -132,7 +131,4 @@ func keptPath(path, reason string) *owned.Kept {
 	return &owned.Kept{Object: path + " in Vault", Reason: reason, Command: "vault delete " + shell.Quote(path)}
 }
 
-func forbidden(err error) bool {
-	var response *api.ResponseError
-	return errors.As(err, &response) && response.StatusCode == http.StatusForbidden
-}
+func forbidden(err error) bool { return HasStatus(err, http.StatusForbidden) }

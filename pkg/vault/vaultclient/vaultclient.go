@@ -4,7 +4,9 @@ package vaultclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -20,6 +22,12 @@ func New(config *api.Config, token string) (*api.Client, error) {
 	client.ClearNamespace()
 	client.SetToken(token)
 	return client, nil
+}
+
+// HasStatus reports whether err is a response from Vault with one of the HTTP status codes.
+func HasStatus(err error, codes ...int) bool {
+	response, ok := errors.AsType[*api.ResponseError](err)
+	return ok && slices.Contains(codes, response.StatusCode)
 }
 
 // PortRelease is the time allowed for a Vault that has finished sealing to close its cluster port, which it does in the
