@@ -90,7 +90,7 @@ func (c *CA) Server(commonName string, names []string, validFor time.Duration) (
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: commonName},
 		NotBefore:             now.Add(-skew),
-		NotAfter:              earlier(now.Add(validFor), c.cert.NotAfter),
+		NotAfter:              now.Add(min(validFor, c.cert.NotAfter.Sub(now))),
 		BasicConstraintsValid: true,
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
@@ -111,13 +111,6 @@ func (c *CA) Server(commonName string, names []string, validFor time.Duration) (
 		return Keypair{}, fmt.Errorf("encoding the key of %q: %w", commonName, err)
 	}
 	return Keypair{Cert: encode("CERTIFICATE", der), Key: encoded, CA: c.pem}, nil
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
 }
 
 func encodeKey(key crypto.Signer) ([]byte, error) {

@@ -18,9 +18,6 @@ func Verify(pair Keypair, names []string, at time.Time) error {
 		return fmt.Errorf("reading the certificate and its key: %w", err)
 	}
 	leaf := loaded.Leaf
-	if leaf == nil {
-		return errors.New("the certificate could not be parsed")
-	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pair.CA) {
 		return errors.New("ca.crt contains no certificate")

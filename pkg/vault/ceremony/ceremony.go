@@ -11,7 +11,9 @@
 package ceremony
 
 import (
+	"bytes"
 	"context"
+	"crypto/subtle"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -224,7 +226,7 @@ func Revoke(ctx context.Context, client *api.Client) error {
 // decode decodes the unpadded base64 token and XORs it with the one-time pad.
 func decode(encoded, pad []byte) ([]byte, error) {
 	out := make([]byte, base64.RawStdEncoding.DecodedLen(len(encoded)))
-	n, err := base64.RawStdEncoding.Decode(out, trimPadding(encoded))
+	n, err := base64.RawStdEncoding.Decode(out, bytes.TrimRight(encoded, "="))
 	if err != nil {
 		clear(out)
 		return nil, errors.New("the encoded root token in Vault's response is not base64")
@@ -234,17 +236,8 @@ func decode(encoded, pad []byte) ([]byte, error) {
 		clear(out)
 		return nil, fmt.Errorf("cannot decode the root token: the encoded token has %d bytes, but the one-time password has %d", n, len(pad))
 	}
-	for i := range out {
-		out[i] ^= pad[i]
-	}
+	subtle.XORBytes(out, out, pad)
 	return out, nil
-}
-
-func trimPadding(b []byte) []byte {
-	for len(b) > 0 && b[len(b)-1] == '=' {
-		b = b[:len(b)-1]
-	}
-	return b
 }
 
 // wrapDenied wraps an authentication or authorization error in ErrDenied.

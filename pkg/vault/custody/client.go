@@ -394,12 +394,6 @@ func stateOf(s secretmanagerpb.SecretVersion_State) State {
 
 // number parses a version number. It returns 0 for any other name, which then sorts last.
 func number(name string) int {
-	n := 0
-	for _, r := range name {
-		if r < '0' || r > '9' {
-			return 0
-		}
-		n = n*10 + int(r-'0')
-	}
+	n, _ := strconv.Atoi(name)
 	return n
 }

@@ -71,10 +71,7 @@ func (p Payload) Wipe() { clear(p) }
 // String implements fmt.Stringer without showing the payload.
 func (p Payload) String() string { return redacted }
 
-// GoString implements fmt.GoStringer without showing the payload.
-func (p Payload) GoString() string { return redacted }
-
-// Format implements fmt.Formatter so that no verb (%x, %s, %d, …) shows it.
+// Format implements fmt.Formatter so that no verb (%x, %s, %#v, …) shows it.
 func (p Payload) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, redacted) }
 
 // LogValue implements slog.LogValuer without showing the payload.
@@ -87,9 +84,6 @@ func (p Payload) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 func (s Secret) String() string {
 	return fmt.Sprintf("version %s, payload %s", s.Version, redacted)
 }
-
-// GoString implements fmt.GoStringer without showing the payload.
-func (s Secret) GoString() string { return "custody.Secret{" + s.String() + "}" }
 
 // Format implements fmt.Formatter so that no verb shows the payload.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, s.String()) }
