@@ -3,6 +3,8 @@ package snapshot
 import (
 	"context"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
 // statusInterval is how often the store's status is refreshed for alerts.
@@ -25,7 +27,7 @@ func (t *Taker) refreshStatus(ctx context.Context) {
 		return
 	}
 	t.refreshedAt = time.Now()
-	stored, err := t.stored(ctx)
+	stored, err := delay.Within(ctx, statusTimeout, t.stored)
 	switch {
 	case err == nil:
 		t.Stored(stored)
@@ -35,8 +37,6 @@ func (t *Taker) refreshStatus(ctx context.Context) {
 }
 
 func (t *Taker) stored(ctx context.Context) (s Stored, err error) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
 	cluster, err := t.Source.Cluster(ctx)
 	if err != nil {
 		return s, err

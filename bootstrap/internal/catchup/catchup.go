@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 )
 
@@ -111,7 +112,7 @@ func (g *Gate) Behind(ctx context.Context) error {
 	if g.at.Goal == 0 {
 		g.at.Goal = g.active(ctx)
 	}
-	own, err := queryLeader(ctx, g.Own)
+	own, err := delay.Within(ctx, requestTimeout, g.Own.Leader)
 	switch {
 	case err != nil:
 		return err
@@ -157,7 +158,7 @@ func (g *Gate) active(ctx context.Context) uint64 {
 	var wg sync.WaitGroup
 	for i, peer := range g.Peers {
 		wg.Go(func() {
-			if l, err := queryLeader(ctx, peer); err == nil && l.Self {
+			if l, err := delay.Within(ctx, requestTimeout, peer.Leader); err == nil && l.Self {
 				indexes[i] = l.Applied
 			}
 		})
@@ -168,10 +169,4 @@ func (g *Gate) active(ctx context.Context) uint64 {
 		highest = max(highest, index)
 	}
 	return highest
-}
-
-func queryLeader(ctx context.Context, who Asker) (vault.Leader, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return who.Leader(ctx)
 }

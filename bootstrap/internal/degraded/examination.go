@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 )
 
@@ -46,7 +47,7 @@ type examination struct {
 // examine runs the tests concurrently.
 func (w *Watcher) examine(ctx context.Context, d depth) examination {
 	e := examination{began: time.Now(), thorough: d.peers}
-	e.leader, _ = w.queryLeader(ctx, fast) // a Vault that does not respond does not count as active
+	e.leader, _ = delay.Within(ctx, fast, w.Vault.Leader) // a Vault that does not respond does not count as active
 	var tests sync.WaitGroup
 	var untested error
 	tests.Go(func() { e.peers = w.fetchReports(ctx, d.peers) })
@@ -87,12 +88,6 @@ func (w *Watcher) withToken(ctx context.Context, secret string, request func(con
 	ctx, cancel := context.WithTimeout(ctx, slow)
 	defer cancel()
 	return request(ctx, token)
-}
-
-func (w *Watcher) queryLeader(ctx context.Context, timeout time.Duration) (vault.Leader, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return w.Vault.Leader(ctx)
 }
 
 func (e examination) suspicious() bool {

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
 const (
@@ -90,7 +92,7 @@ func (w *Watcher) ServeReport(out http.ResponseWriter, request *http.Request) {
 		}
 	}
 	if inDepth {
-		leader, err := w.queryLeader(ctx, slow)
+		leader, err := delay.Within(ctx, slow, w.Vault.Leader)
 		r.Available, r.Leader, r.Stored = err == nil && !w.Control.StopBegun(), leader.Address, leader.Stored
 	}
 	tests.Wait()

@@ -37,7 +37,7 @@ func (w *Watcher) watchStandby(ctx context.Context) {
 		if (ready || known != "") && time.Now().Before(next) {
 			continue
 		}
-		own, err := w.queryLeader(ctx, slow)
+		own, err := delay.Within(ctx, slow, w.Vault.Leader)
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			unreadSince = time.Time{}
 			continue // Vault is sealed or down
@@ -108,9 +108,7 @@ func (e examination) standbySymptom() symptom {
 
 // checkVote is needed once after each start, because a voter keeps its vote.
 func (w *Watcher) checkVote(ctx context.Context, unreadSince *time.Time) symptom {
-	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
-	defer cancel()
-	voters, err := w.voters(ctx)
+	voters, err := delay.Within(ctx, moveTimeout, w.voters)
 	if err != nil && unreadSince.IsZero() {
 		*unreadSince = time.Now()
 	}

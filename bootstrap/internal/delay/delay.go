@@ -1,4 +1,4 @@
-// Package delay provides the sidecar's cancellable sleep.
+// Package delay provides the sidecar's cancellable sleep, and the timeout of a single call.
 package delay
 
 import (
@@ -15,4 +15,11 @@ func Sleep(ctx context.Context, d time.Duration) {
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
+}
+
+// Within returns the result of a call whose context ends after timeout.
+func Within[T any](ctx context.Context, timeout time.Duration, call func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return call(ctx)
 }

@@ -12,6 +12,7 @@ import (
 
 	vaultapi "github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/registrar"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
@@ -41,7 +42,7 @@ func (f *Fence) evidence(ctx context.Context, announced registrar.Said, labelled
 	if f.o.Registration != nil {
 		return f.registered(ctx, announced, labelled)
 	}
-	l, err := f.queryLeader(ctx, f.o.Self)
+	l, err := delay.Within(ctx, requestTimeout, f.o.Self.Leader)
 	switch {
 	case err == nil && l.Self:
 		return f.tally(ctx, l.Address)
@@ -52,9 +53,7 @@ func (f *Fence) evidence(ctx context.Context, announced registrar.Said, labelled
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return evidence{notActive: true, text: "Vault is not listening in the pod"}
 	}
-	bounded, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	if s, err := f.o.Self.SealStatus(bounded); err == nil && s.Sealed {
+	if s, err := delay.Within(ctx, requestTimeout, f.o.Self.SealStatus); err == nil && s.Sealed {
 		return evidence{notActive: true, text: "the pod's sys/seal-status reports that it is sealed"}
 	}
 	return evidence{}
@@ -67,14 +66,14 @@ func (f *Fence) registered(ctx context.Context, announced registrar.Said, labell
 	if announced.Off() && announced.Seq != f.lastAnnouncement {
 		return off
 	}
-	h, err := f.health(ctx)
+	h, err := delay.Within(ctx, requestTimeout, f.o.Self.Health)
 	if err == nil {
 		f.o.Registration.Learn(announced.Seq, h)
 		if h.Sealed || !h.Initialised {
 			return evidence{notActive: true, text: "the pod's sys/health reports that it is sealed"}
 		}
 		var l vault.Leader
-		if l, err = f.queryLeader(ctx, f.o.Self); err == nil {
+		if l, err = delay.Within(ctx, requestTimeout, f.o.Self.Leader); err == nil {
 			return f.role(ctx, h, l)
 		}
 	}
@@ -98,18 +97,6 @@ func (f *Fence) role(ctx context.Context, h vault.Health, l vault.Leader) eviden
 	return evidence{silent: true} // it changed its role in between
 }
 
-func (f *Fence) health(ctx context.Context) (vault.Health, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return f.o.Self.Health(ctx)
-}
-
-func (f *Fence) queryLeader(ctx context.Context, v LeaderAsker) (vault.Leader, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return v.Leader(ctx)
-}
-
 // answer is one peer's response.
 type answer struct {
 	pod    string
@@ -126,7 +113,7 @@ func (f *Fence) tally(ctx context.Context, own string) evidence {
 	answers := make(chan answer, len(f.o.Peers)) // never blocks a peer that is late
 	for pod, peer := range f.o.Peers {
 		go func() {
-			l, err := f.queryLeader(ctx, peer)
+			l, err := delay.Within(ctx, requestTimeout, peer.Leader)
 			answers <- answer{pod, l, err}
 		}()
 	}

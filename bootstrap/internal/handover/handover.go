@@ -83,7 +83,7 @@ func (h *Handover) Run(ctx context.Context) (string, error) {
 	if !h.Stopping(ctx) {
 		return "no handover needed: only the sidecar is stopping, not Vault", nil
 	}
-	token, err := h.token(ctx)
+	token, err := delay.Within(ctx, tokenTimeout, h.Token)
 	if err != nil {
 		return "", fmt.Errorf("leadership was not handed over: cannot read the handover token: %w", err)
 	}
@@ -105,12 +105,6 @@ func (h *Handover) Run(ctx context.Context) (string, error) {
 	return fmt.Sprintf("leadership handed over to %s in %d ms", next, took.Milliseconds()), nil
 }
 
-func (h *Handover) leader(ctx context.Context) (vault.Leader, error) {
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
-	defer cancel()
-	return h.Vault.Leader(ctx)
-}
-
 // role repeats a query that times out, because a busy leader needs the handover most.
 func (h *Handover) role(ctx context.Context) (vault.Leader, error) {
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
@@ -121,12 +115,6 @@ func (h *Handover) role(ctx context.Context) (vault.Leader, error) {
 			return leader, err
 		}
 	}
-}
-
-func (h *Handover) token(ctx context.Context) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
-	defer cancel()
-	return h.Token(ctx)
 }
 
 // awaitSlowRequests delays the step-down while a slow request is running, because all new requests would wait for it.
@@ -155,7 +143,7 @@ func (h *Handover) move(ctx context.Context, own string, token []byte) (next str
 	var lastErr error
 	progress := time.Now()
 	for requests := 0; time.Since(progress) < moveTimeout; delay.Sleep(ctx, pollEvery) {
-		now, err := h.leader(ctx)
+		now, err := delay.Within(ctx, leaderTimeout, h.Vault.Leader)
 		switch {
 		case ctx.Err() != nil:
 			return "", errBlocked

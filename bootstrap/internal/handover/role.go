@@ -92,9 +92,7 @@ type handshaker interface {
 // queryPeer determines a peer's state. A loading Vault responds to no query of its role, but unlike an unreachable or
 // frozen one, it completes a TLS handshake.
 func queryPeer(ctx context.Context, peer Vault) (active, loading bool) {
-	bounded, cancel := context.WithTimeout(ctx, leaderTimeout)
-	defer cancel()
-	leader, err := peer.Leader(bounded)
+	leader, err := delay.Within(ctx, leaderTimeout, peer.Leader)
 	connection, canConnect := peer.(handshaker)
 	if !errors.Is(err, context.DeadlineExceeded) || !canConnect {
 		return leader.Self, false

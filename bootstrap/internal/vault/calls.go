@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"golang.org/x/mod/semver"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
 // Seal is the part of sys/seal-status that the sidecar uses.
@@ -47,9 +49,7 @@ func (k *Keys) Wipe() {
 
 // SealStatus returns Vault's seal status.
 func (c *Client) SealStatus(ctx context.Context) (Seal, error) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	s, err := c.api.Sys().SealStatusWithContext(ctx)
+	s, err := delay.Within(ctx, pollTimeout, c.api.Sys().SealStatusWithContext)
 	if err != nil {
 		return Seal{}, fmt.Errorf("reading Vault's seal status: %w", err)
 	}
@@ -81,9 +81,7 @@ type Leader struct {
 
 // Leader queries the pod for the current leader. It fails on a sealed Vault.
 func (c *Client) Leader(ctx context.Context) (Leader, error) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	l, err := c.api.Sys().LeaderWithContext(ctx)
+	l, err := delay.Within(ctx, pollTimeout, c.api.Sys().LeaderWithContext)
 	if err != nil {
 		return Leader{}, fmt.Errorf("reading Vault's leader status: %w", err)
 	}
@@ -219,4 +217,23 @@ func (c *Client) unseal(ctx context.Context, body []byte, doing string) (Seal, e
 		return Seal{}, fmt.Errorf("%s: reading Vault's response: %w", doing, err)
 	}
 	return sealOf(&s), nil
+}
+
+// Health is the part of sys/health that labels and snapshots need.
+type Health struct {
+	Initialised, Sealed bool
+	Active, PerfStandby bool // both false on a standby or sealed Vault
+	Version             string
+	Cluster             string // cluster ID; empty while sealed
+}
+
+// Health queries the pod's sys/health. Vault delays the response while it becomes active or joins Raft.
+func (c *Client) Health(ctx context.Context) (Health, error) {
+	h, err := delay.Within(ctx, pollTimeout, c.api.Sys().HealthWithContext)
+	if err != nil {
+		return Health{}, fmt.Errorf("reading Vault's health status: %w", err)
+	}
+	open := h.Initialized && !h.Sealed && (h.RemovedFromCluster == nil || !*h.RemovedFromCluster)
+	return Health{Initialised: h.Initialized, Sealed: h.Sealed, Active: open && !h.Standby && !h.PerformanceStandby,
+		PerfStandby: h.PerformanceStandby, Version: h.Version, Cluster: h.ClusterID}, nil
 }
