@@ -105,7 +105,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	p := parts{gate: gate, taker: taker, close: func() { _ = store.Close() }, sidecar: sidecar.Options{
 		Pod: c.pod, Ordinal: n, Shares: c.shares, Threshold: c.threshold,
 		Vault: own, Peers: peers, Ring: ring, Markers: markers, Log: log, CustodyFailed: board.CustodyFailed, TokensLast: board.TokensLast,
-		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Custody: store, Policies: hcl, Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
+		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Policies: hcl, Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
 			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: user.Holder, Copy: c.Copy, Log: log},
 		Claim: &takeover.Watcher{User: currentUser, Dir: markers, Log: log.With("pod", c.pod)}, Stop: c.control.Restart,
 	}}

@@ -54,7 +54,7 @@ func (r *Ring) extend(ctx context.Context, known History, strict bool) (History,
 	}
 	for number := last + 1; ; number++ {
 		version := strconv.Itoa(number)
-		s, err := r.readVersion(ctx, r.ClaimID(), version)
+		s, err := r.ReadVersion(ctx, r.ClaimID(), version)
 		switch {
 		case errors.Is(err, custody.ErrNotFound):
 			return history, nil

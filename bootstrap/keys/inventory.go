@@ -3,10 +3,12 @@ package keys
 import (
 	"context"
 	"errors"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
-	"golang.org/x/sync/errgroup"
 )
 
 // Inventory counts the keys that the key store has ever held, in any state.
@@ -26,7 +28,7 @@ func (r *Ring) Inventory(ctx context.Context) (Inventory, error) {
 	g, gctx := errgroup.WithContext(ctx)
 	for i, id := range ids {
 		g.Go(func() (err error) {
-			versions[i], err = r.versions(gctx, id)
+			versions[i], err = r.anyVersions(gctx, id)
 			return err
 		})
 	}
@@ -76,7 +78,7 @@ func (r *Ring) vaultKeys() []string {
 func (r *Ring) Retire(ctx context.Context) error {
 	var errs []error
 	for _, id := range r.vaultKeys() {
-		versions, err := r.versions(ctx, id)
+		versions, err := r.anyVersions(ctx, id)
 		errs = append(errs, err)
 		for _, v := range enabled(versions) {
 			errs = append(errs, r.Disable(ctx, id, v.Name))
@@ -87,35 +89,40 @@ func (r *Ring) Retire(ctx context.Context) error {
 
 // Disable makes a version unreadable until it is enabled again.
 func (r *Ring) Disable(ctx context.Context, id, version string) error {
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
-	defer cancel()
 	failpoint.Hit("before-disable-" + id)
 	//lint:ignore ownership the caller holds the incomplete claim, which it took when the key store had no keys
-	if err := r.Store.Disable(ctx, id, version); err != nil {
-		return &Failure{ID: id, Err: err}
+	if err := Call(ctx, id, func(ctx context.Context) error { return r.Store.Disable(ctx, id, version) }); err != nil {
+		return err
 	}
 	failpoint.Hit("after-disable-" + id)
 	return nil
 }
 
-// versions lists a secret's versions, newest first; none if there is no such
-// secret.
-func (r *Ring) versions(ctx context.Context, id string) ([]custody.Version, error) {
-	r.used() // the list may lag, so Versions also reads payloads
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
-	defer cancel()
-	v, err := r.Store.Versions(ctx, id)
-	if err != nil && !errors.Is(err, custody.ErrNotFound) {
-		return nil, &Failure{ID: id, Err: err}
+// anyVersions is like Versions, but a secret that does not exist has none.
+func (r *Ring) anyVersions(ctx context.Context, id string) ([]custody.Version, error) {
+	versions, err := r.Versions(ctx, id)
+	if errors.Is(err, custody.ErrNotFound) {
+		return nil, nil
 	}
-	return v, nil
+	return versions, err
 }
 
-func enabled(versions []custody.Version) (out []custody.Version) {
-	for _, v := range versions {
-		if v.State == custody.Enabled {
-			out = append(out, v)
+func enabled(versions []custody.Version) []custody.Version {
+	return slices.DeleteFunc(slices.Clone(versions), func(v custody.Version) bool { return v.State != custody.Enabled })
+}
+
+// CreateMissing creates each missing secret of this Vault, empty, and returns their number. With per-secret
+// permissions the key store denies reads of nonexistent secrets; any denial after this call is real.
+//
+// An empty secret counts as neither a key nor a claim.
+func (r *Ring) CreateMissing(ctx context.Context) (created int, err error) {
+	for _, id := range append(r.vaultKeys(), r.ClaimID(), r.ProofID(), r.Provisioner(), r.Handover(), r.Snapshot()) {
+		switch err := r.create(ctx, id); {
+		case err == nil:
+			created++
+		case !errors.Is(err, custody.ErrExists):
+			return created, err
 		}
 	}
-	return out
+	return created, nil
 }

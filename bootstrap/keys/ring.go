@@ -26,6 +26,7 @@ type Store interface {
 	ReadVersion(ctx context.Context, id, version string) (custody.Secret, error)
 	Versions(ctx context.Context, id string) ([]custody.Version, error)
 	Disable(ctx context.Context, id, version string) error
+	Destroy(ctx context.Context, id, version string) error
 }
 
 // Ring is one Vault's keys in the key store.
@@ -33,7 +34,7 @@ type Ring struct {
 	Store  Store
 	Prefix string // of every secret's name, e.g. "vault"
 	Shares int    // number of unseal keys
-	// Used, if set, is called before a secret is read or written.
+	// Used, if set, is called before a secret passes through memory, where unwiped buffers may keep copies.
 	Used func()
 }
 
@@ -54,36 +55,54 @@ func (r *Ring) Snapshot() string { return r.Prefix + "-snapshot-token" }
 
 // Get reads the newest enabled version of a secret.
 func (r *Ring) Get(ctx context.Context, id string) ([]byte, error) {
-	s, err := r.read(ctx, id)
+	s, err := r.Read(ctx, id)
 	return s.Payload, err
 }
 
 // Readable returns an error if the newest version of a secret cannot be read, regardless of older versions. It makes
 // one call to the key store, whereas Get may make several.
 func (r *Ring) Readable(ctx context.Context, id string) error {
-	s, err := r.readVersion(ctx, id, "latest")
+	s, err := r.ReadVersion(ctx, id, "latest")
 	clear(s.Payload)
 	return err
 }
 
-func (r *Ring) read(ctx context.Context, id string) (custody.Secret, error) {
+// Read is like Get, and also returns the number of the version.
+func (r *Ring) Read(ctx context.Context, id string) (custody.Secret, error) {
 	return r.access(ctx, id, func(ctx context.Context) (custody.Secret, error) { return r.Store.Read(ctx, id) })
 }
 
-func (r *Ring) readVersion(ctx context.Context, id, version string) (custody.Secret, error) {
+// ReadVersion reads a version by its number.
+func (r *Ring) ReadVersion(ctx context.Context, id, version string) (custody.Secret, error) {
 	return r.access(ctx, id, func(ctx context.Context) (custody.Secret, error) { return r.Store.ReadVersion(ctx, id, version) })
 }
 
-// access reads a secret with a timeout, and names the secret in any error.
-func (r *Ring) access(ctx context.Context, id string, read func(context.Context) (custody.Secret, error)) (custody.Secret, error) {
-	r.used()
+// Versions lists a secret's versions, newest first. It counts as a use, because the key store's client also reads
+// payloads while the list lags.
+func (r *Ring) Versions(ctx context.Context, id string) ([]custody.Version, error) {
+	return r.access(ctx, id, func(ctx context.Context) ([]custody.Version, error) { return r.Store.Versions(ctx, id) })
+}
+
+// access is [Call] for a request in which a secret passes through memory.
+func (r *Ring) access[T any](ctx context.Context, id string, request func(context.Context) (T, error)) (result T, err error) {
+	if r.Used != nil {
+		r.Used()
+	}
+	err = Call(ctx, id, func(ctx context.Context) error {
+		result, err = request(ctx)
+		return err
+	})
+	return result, err
+}
+
+// Call makes one request to the key store with a timeout, and names the secret in any error.
+func Call(ctx context.Context, id string, request func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
-	s, err := read(ctx)
-	if err != nil {
-		return custody.Secret{}, &Failure{ID: id, Err: err}
+	if err := request(ctx); err != nil {
+		return &Failure{ID: id, Err: err}
 	}
-	return s, nil
+	return nil
 }
 
 // Put stores payload and reads it back. If the newest version holds it
@@ -100,7 +119,7 @@ func (r *Ring) PutVersion(ctx context.Context, id string, payload []byte) (strin
 	if err != nil {
 		return "", err
 	}
-	if s, err := r.read(ctx, id); err == nil && bytes.Equal(s.Payload, payload) {
+	if s, err := r.Read(ctx, id); err == nil && bytes.Equal(s.Payload, payload) {
 		clear(s.Payload)
 		return s.Version, nil
 	}
@@ -126,11 +145,13 @@ func (r *Ring) ensure(ctx context.Context, id string) (denied, err error) {
 
 // write adds a version to a secret that is there, and reads it back.
 func (r *Ring) write(ctx context.Context, id string, payload []byte) (string, error) {
-	version, err := r.add(ctx, id, payload)
+	failpoint.Hit("before-add-" + id)
+	version, err := r.access(ctx, id, func(ctx context.Context) (string, error) { return r.Store.Add(ctx, id, payload) })
 	if err != nil {
 		return "", err
 	}
-	s, err := r.readVersion(ctx, id, version)
+	failpoint.Hit("after-add-" + id)
+	s, err := r.ReadVersion(ctx, id, version)
 	if err != nil {
 		return "", err
 	}
@@ -142,34 +163,12 @@ func (r *Ring) write(ctx context.Context, id string, payload []byte) (string, er
 }
 
 func (r *Ring) create(ctx context.Context, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
-	defer cancel()
 	failpoint.Hit("before-create-" + id)
-	if err := r.Store.Create(ctx, id); err != nil {
-		return &Failure{ID: id, Err: err}
+	if err := Call(ctx, id, func(ctx context.Context) error { return r.Store.Create(ctx, id) }); err != nil {
+		return err
 	}
 	failpoint.Hit("after-create-" + id)
 	return nil
-}
-
-// used calls Used to report that a secret passes through memory, where unwiped buffers may keep copies.
-func (r *Ring) used() {
-	if r.Used != nil {
-		r.Used()
-	}
-}
-
-func (r *Ring) add(ctx context.Context, id string, payload []byte) (string, error) {
-	r.used()
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
-	defer cancel()
-	failpoint.Hit("before-add-" + id)
-	version, err := r.Store.Add(ctx, id, payload)
-	if err != nil {
-		return "", &Failure{ID: id, Err: err}
-	}
-	failpoint.Hit("after-add-" + id)
-	return version, nil
 }
 
 // Keep stores all keys and reads each back. The unseal keys go first, because they can also regenerate a lost root

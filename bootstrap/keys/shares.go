@@ -41,7 +41,7 @@ func (r *Ring) AllShares(ctx context.Context) (shares [][]byte, unread error) {
 // enabledPayloads returns the newest first. It reads by number, because list requests have a small quota and can lag.
 func (r *Ring) enabledPayloads(ctx context.Context, id string) (payloads [][]byte, err error) {
 	for number := 1; ; number++ {
-		s, err := r.readVersion(ctx, id, strconv.Itoa(number))
+		s, err := r.ReadVersion(ctx, id, strconv.Itoa(number))
 		switch {
 		case err == nil:
 			payloads = slices.Insert(payloads, 0, []byte(s.Payload))

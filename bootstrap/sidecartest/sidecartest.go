@@ -30,7 +30,7 @@ func Connect(t testing.TB, address, ca string) Pod {
 }
 
 // Provision runs the state machine until Vault is unsealed and provisioned.
-func (p Pod) Provision(t testing.TB, ring *keys.Ring, store *custody.Client, holder string) {
+func (p Pod) Provision(t testing.TB, ring *keys.Ring, _ *custody.Client, holder string) {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	hcl, err := policies.Load("")
@@ -38,7 +38,7 @@ func (p Pod) Provision(t testing.TB, ring *keys.Ring, store *custody.Client, hol
 	actor := sidecar.New(sidecar.Options{
 		Pod: "vault-0", Holder: holder, Shares: 5, Threshold: 3, Vault: p.Client, Ring: ring, Log: log,
 		Provisioner: &provision.Provisioner{
-			Vault: p.Client, Ring: ring, Custody: store, Policies: hcl, Period: time.Hour,
+			Vault: p.Client, Ring: ring, Policies: hcl, Period: time.Hour,
 			Snapshots: true, Holder: holder, Log: log,
 		},
 	})

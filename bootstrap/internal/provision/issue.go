@@ -144,7 +144,7 @@ func (p *Provisioner) supersede(ctx context.Context, k kind, current string) err
 		return nil
 	}
 	id := k.secret(p.Ring)
-	versions, err := list(ctx, p.Custody, id)
+	versions, err := p.Ring.Versions(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (p *Provisioner) supersede(ctx context.Context, k kind, current string) err
 		if p.shared && i > 0 && time.Since(versions[i-1].Created) < p.Period {
 			continue
 		}
-		if err := disable(ctx, p.Custody, id, v.Name); err != nil {
+		if err := disable(ctx, p.Ring.Store, id, v.Name); err != nil {
 			errs = append(errs, fmt.Errorf("disabling version %s, which version %s supersedes: %w", v.Name, current, err))
 			continue
 		}

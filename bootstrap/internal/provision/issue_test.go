@@ -17,7 +17,7 @@ import (
 )
 
 // stale is a key store that does not return its newest secrets yet.
-type stale struct{ Custody }
+type stale struct{ keys.Store }
 
 func (stale) Read(context.Context, string) (custody.Secret, error) {
 	return custody.Secret{}, custody.ErrNotFound
@@ -29,7 +29,7 @@ func TestRenewReportsSecretUse(t *testing.T) {
 	h.GrantSidecar()
 	store := h.Client(h.Config("vault", "vault"))
 	used := 0
-	p := &Provisioner{Ring: &keys.Ring{Store: store, Prefix: "vault", Used: func() { used++ }}, Custody: store, Log: slog.New(slog.DiscardHandler)}
+	p := &Provisioner{Ring: &keys.Ring{Store: store, Prefix: "vault", Used: func() { used++ }}, Log: slog.New(slog.DiscardHandler)}
 	if _, err := p.Ensure(t.Context()); err == nil {
 		t.Fatal("no error, although the key store has no token")
 	}
@@ -57,7 +57,7 @@ func TestIssueNeedsNoLatest(t *testing.T) {
 	h := secretmanagertest.Start(t)
 	h.GrantSidecar()
 	store := h.Client(h.Config("vault", "vault"))
-	p := &Provisioner{Vault: own, Ring: &keys.Ring{Store: store, Prefix: "vault"}, Custody: stale{store}, Period: 24 * time.Hour, Log: slog.New(slog.DiscardHandler)}
+	p := &Provisioner{Vault: own, Ring: &keys.Ring{Store: stale{store}, Prefix: "vault"}, Period: 24 * time.Hour, Log: slog.New(slog.DiscardHandler)}
 	got, err := p.issue(t.Context(), maker, provisioner)
 	if err != nil || !got.alive || !got.newest || got.version != "1" || got.client.Token() != "hvs.made" {
 		t.Errorf("alive %t, newest %t, version %q, error %v; want the one that was made", got.alive, got.newest, got.version, err)

@@ -30,20 +30,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
-// Custody is the part of the key store API that handles secret versions.
-type Custody interface {
-	Read(ctx context.Context, id string) (custody.Secret, error)
-	ReadVersion(ctx context.Context, id, version string) (custody.Secret, error)
-	Versions(ctx context.Context, id string) ([]custody.Version, error)
-	Disable(ctx context.Context, id, version string) error
-	Destroy(ctx context.Context, id, version string) error
-}
-
 // Provisioner provisions one Vault.
 type Provisioner struct {
 	Vault    *vault.Client
 	Ring     *keys.Ring
-	Custody  Custody           // the same as Ring's
 	Policies map[string]string // name to HCL
 	Period   time.Duration     // of the tokens
 	// HandoverPeriod is the handover token's period, if longer than Period. That token and the unseal keys let
@@ -101,9 +91,6 @@ var ErrDead = errors.New("the provisioner token in the key store is no longer va
 // ErrDead means that there is no valid provisioner token. Any other error means that this is unknown, or that the
 // caller should retry soon.
 func (p *Provisioner) Ensure(ctx context.Context) (Result, error) {
-	if p.Ring.Used != nil { // tokens are read without going through Ring
-		p.Ring.Used()
-	}
 	have, err := p.lookupAll(ctx)
 	// Renew first, so that unrelated failures cannot let a token expire.
 	late := p.renew(ctx, have)
@@ -200,7 +187,7 @@ func (p *Provisioner) announce(ctx context.Context) (keys.Standing, error) {
 }
 
 func (p *Provisioner) root() *RootToken {
-	return &RootToken{Vault: p.Vault, Custody: p.Custody, Secret: p.Ring.Root(), Log: p.Log, shared: p.shared}
+	return &RootToken{Vault: p.Vault, Ring: p.Ring, Log: p.Log, shared: p.shared}
 }
 
 // establish writes the configuration that requires the root token.

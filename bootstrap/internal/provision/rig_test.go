@@ -40,7 +40,7 @@ func newRig(t *testing.T) *rig {
 	must(r.t, err)
 	ring := &keys.Ring{Store: r.store, Prefix: "vault", Shares: testvault.Shares}
 	must(r.t, ring.Put(t.Context(), ring.Root(), []byte(r.real.Keys.RootToken)))
-	r.Provisioner = &Provisioner{Vault: own, Ring: ring, Custody: r.store, Policies: hcl, Period: 24 * time.Hour,
+	r.Provisioner = &Provisioner{Vault: own, Ring: ring, Policies: hcl, Period: 24 * time.Hour,
 		Pod: "vault-1", Namespace: "safe", Log: slog.New(slog.DiscardHandler)}
 	return r
 }

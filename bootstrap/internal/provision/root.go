@@ -16,37 +16,28 @@ import (
 
 // RootToken manages the root token in the key store, if there is one.
 type RootToken struct {
-	Vault   *vault.Client
-	Custody Custody
-	Secret  string // its name
-	Log     *slog.Logger
-	shared  bool // another deployment stores its root tokens in the same secret
+	Vault  *vault.Client
+	Ring   *keys.Ring
+	Log    *slog.Logger
+	shared bool // another deployment stores its root tokens in the same secret
 }
 
 // rootFound is the result of looking up the root token.
 type rootFound struct {
-	client *api.Client // nil if there is no valid token
-	why    string      // why there is none
-	found  bool        // the key store has an enabled version, valid or not
+	client  *api.Client // nil if there is no valid token
+	version string      // of that token
+	why     string      // why there is none
+	found   bool        // the key store has an enabled version, valid or not
 }
 
 // Alive returns the version of a valid root token, or "" if the key store has none.
 func (r *RootToken) Alive(ctx context.Context) (version string, err error) {
-	s, err := read(ctx, r.Custody, r.Secret)
-	if errors.Is(err, custody.ErrNotFound) || errors.Is(err, custody.ErrCorrupt) {
-		return "", nil
-	} else if err != nil {
-		return "", err
-	}
-	defer s.Payload.Wipe()
-	if _, alive, err := r.as(ctx, s.Payload); err != nil || !alive {
-		return "", err
-	}
-	return s.Version, nil
+	root, err := r.find(ctx)
+	return root.version, err
 }
 
 func (r *RootToken) find(ctx context.Context) (rootFound, error) {
-	s, err := read(ctx, r.Custody, r.Secret)
+	s, err := r.Ring.Read(ctx, r.Ring.Root())
 	switch {
 	case errors.Is(err, custody.ErrNotFound):
 		return rootFound{why: err.Error()}, nil
@@ -61,9 +52,9 @@ func (r *RootToken) find(ctx context.Context) (rootFound, error) {
 	case err != nil:
 		return rootFound{}, err
 	case !alive:
-		return rootFound{found: true, why: "the token in secret " + r.Secret + " was revoked"}, nil
+		return rootFound{found: true, why: "the token in secret " + r.Ring.Root() + " was revoked"}, nil
 	}
-	return rootFound{found: true, client: client}, nil
+	return rootFound{found: true, client: client, version: s.Version}, nil
 }
 
 // as returns a client that uses token, and reports whether the token is valid.
@@ -84,7 +75,7 @@ func (r *RootToken) as(ctx context.Context, token []byte) (client *api.Client, a
 func (r *RootToken) Retire(ctx context.Context) error { return r.retireExcept(ctx, "") }
 
 func (r *RootToken) retireExcept(ctx context.Context, version string) error {
-	versions, err := list(ctx, r.Custody, r.Secret)
+	versions, err := r.Ring.Versions(ctx, r.Ring.Root())
 	if errors.Is(err, custody.ErrNotFound) {
 		return nil
 	} else if err != nil {
@@ -100,13 +91,13 @@ func (r *RootToken) retireExcept(ctx context.Context, version string) error {
 }
 
 func (r *RootToken) retire(ctx context.Context, version string) error {
-	s, err := readVersion(ctx, r.Custody, r.Secret, version)
+	s, err := r.Ring.ReadVersion(ctx, r.Ring.Root(), version)
 	switch {
 	case errors.Is(err, custody.ErrState): // the list lags: it is disabled or destroyed by now
 		return nil
 	case errors.Is(err, custody.ErrCorrupt):
 		r.Log.Warn("destroying a corrupt version of the root token without revoking it; if that version ever held a valid root token, "+
-			"find it with \"vault list auth/token/accessors\"", "secret", r.Secret, "version", version)
+			"find it with \"vault list auth/token/accessors\"", "secret", r.Ring.Root(), "version", version)
 	case err != nil:
 		return err
 	default:
@@ -115,14 +106,14 @@ func (r *RootToken) retire(ctx context.Context, version string) error {
 			return err
 		}
 		if err := r.revoke(ctx, s.Payload); err != nil {
-			return fmt.Errorf("version %s of secret %s: %w", version, r.Secret, err)
+			return fmt.Errorf("version %s of secret %s: %w", version, r.Ring.Root(), err)
 		}
 	}
-	if err := destroy(ctx, r.Custody, r.Secret, version); err != nil {
+	if err := destroy(ctx, r.Ring.Store, r.Ring.Root(), version); err != nil {
 		return fmt.Errorf("the root token is no longer valid, but its version in the key store could not be destroyed: %w", err)
 	}
 	r.Log.Info("revoked the root token and destroyed its version in the key store; if you need another, run bootstrap break-glass",
-		"secret", r.Secret, "version", version)
+		"secret", r.Ring.Root(), "version", version)
 	return nil
 }
 
@@ -149,44 +140,18 @@ func (r *RootToken) revoke(ctx context.Context, token custody.Payload) error {
 	return nil
 }
 
-// These wrappers add a timeout to key store calls and the secret's name to their errors.
-
-func read(ctx context.Context, c Custody, id string) (s custody.Secret, err error) {
-	err = call(ctx, id, func(ctx context.Context) error { s, err = c.Read(ctx, id); return err })
-	return s, err
-}
-
-func readVersion(ctx context.Context, c Custody, id, version string) (s custody.Secret, err error) {
-	err = call(ctx, id, func(ctx context.Context) error { s, err = c.ReadVersion(ctx, id, version); return err })
-	return s, err
-}
-
-func list(ctx context.Context, c Custody, id string) (v []custody.Version, err error) {
-	err = call(ctx, id, func(ctx context.Context) error { v, err = c.Versions(ctx, id); return err })
-	return v, err
-}
-
-func disable(ctx context.Context, c Custody, id, version string) error {
+func disable(ctx context.Context, c keys.Store, id, version string) error {
 	failpoint.Hit("before-disable-" + id)
 	//lint:ignore ownership the sidecar claimed the secret when it had no token, and a valid token supersedes this one
-	err := call(ctx, id, func(ctx context.Context) error { return c.Disable(ctx, id, version) })
+	err := keys.Call(ctx, id, func(ctx context.Context) error { return c.Disable(ctx, id, version) })
 	failpoint.Hit("after-disable-" + id)
 	return err
 }
 
-func destroy(ctx context.Context, c Custody, id, version string) error {
+func destroy(ctx context.Context, c keys.Store, id, version string) error {
 	failpoint.Hit("before-destroy-" + id)
 	//lint:ignore ownership the sidecar claimed the secret when it was empty, and this version holds no valid token
-	err := call(ctx, id, func(ctx context.Context) error { return c.Destroy(ctx, id, version) })
+	err := keys.Call(ctx, id, func(ctx context.Context) error { return c.Destroy(ctx, id, version) })
 	failpoint.Hit("after-destroy-" + id)
 	return err
-}
-
-func call(ctx context.Context, id string, do func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, keys.CallTimeout)
-	defer cancel()
-	if err := do(ctx); err != nil {
-		return &keys.Failure{ID: id, Err: err}
-	}
-	return nil
 }

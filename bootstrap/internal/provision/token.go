@@ -131,7 +131,7 @@ func (p *Provisioner) lookupAll(ctx context.Context) (tokens, error) {
 // lookup finds a valid token of kind k in the key store. If the newest version is invalid or corrupt, as after a torn
 // write, it falls back to older enabled versions.
 func (p *Provisioner) lookup(ctx context.Context, k kind) (token, error) {
-	s, err := read(ctx, p.Custody, k.secret(p.Ring))
+	s, err := p.Ring.Read(ctx, k.secret(p.Ring))
 	switch {
 	case errors.Is(err, custody.ErrNotFound):
 		return token{}, nil
@@ -157,7 +157,7 @@ func (p *Provisioner) lookup(ctx context.Context, k kind) (token, error) {
 // older searches the enabled versions other than except for a valid token, and counts the corrupt ones.
 func (p *Provisioner) older(ctx context.Context, k kind, except string) (t token, damaged int, err error) {
 	id := k.secret(p.Ring)
-	versions, err := list(ctx, p.Custody, id)
+	versions, err := p.Ring.Versions(ctx, id)
 	if err != nil {
 		return token{}, 0, err
 	}
@@ -165,7 +165,7 @@ func (p *Provisioner) older(ctx context.Context, k kind, except string) (t token
 		if v.State != custody.Enabled || v.Name == except {
 			continue
 		}
-		s, err := readVersion(ctx, p.Custody, id, v.Name)
+		s, err := p.Ring.ReadVersion(ctx, id, v.Name)
 		if errors.Is(err, custody.ErrCorrupt) {
 			damaged++
 			continue

@@ -150,7 +150,7 @@ func (p *pod) startSidecar() {
 	}
 	s := sidecar.New(sidecar.Options{Claim: claim, AutoUnseal: auto, Pod: p.Name, Ordinal: ordinal, Shares: 5, Threshold: 3, Vault: own, Peers: p.peers(), Ring: r.Ring,
 		Markers: dir, Self: p, Log: log,
-		Provisioner: &provision.Provisioner{Vault: own, Ring: r.Ring, Custody: r.Store, Policies: hcl, Period: time.Hour, KeepRoot: true, Pod: p.Name, Log: log,
+		Provisioner: &provision.Provisioner{Vault: own, Ring: r.Ring, Policies: hcl, Period: time.Hour, KeepRoot: true, Pod: p.Name, Log: log,
 			Holder: r.copy.Holder, Copy: r.copy.Copy}})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.T.Context()))
 	p.cancel, p.ended = cancel, make(chan struct{})

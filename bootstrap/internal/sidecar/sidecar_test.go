@@ -106,7 +106,7 @@ func newBench(t *testing.T, pod string, ordinal int) *bench {
 	c := b.client(b.vault)
 	log := slog.New(slog.DiscardHandler)
 	b.options = Options{Pod: pod, Ordinal: ordinal, Shares: 5, Threshold: 3, Vault: c, Ring: b.ring, Log: log,
-		Provisioner: &provision.Provisioner{Vault: c, Ring: b.ring, Custody: store, Period: time.Hour, KeepRoot: true, Log: log}}
+		Provisioner: &provision.Provisioner{Vault: c, Ring: b.ring, Period: time.Hour, KeepRoot: true, Log: log}}
 	return b
 }
 
