@@ -2,14 +2,15 @@ package provision
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // policies writes the policies that differ, using the root token.
@@ -74,39 +75,7 @@ func (p *Provisioner) wantRole(k kind) map[string]any {
 
 // sameRole reports whether Vault's role matches wantRole. Fields missing from the response count as zero.
 func (p *Provisioner) sameRole(k kind, have *api.Secret) bool {
-	if have == nil {
-		return false
-	}
-	for field, want := range p.wantRole(k) {
-		if !same(want, have.Data[field]) {
-			return false
-		}
-	}
-	return true
-}
-
-func same(want, have any) bool {
-	switch want := want.(type) {
-	case []string:
-		list, _ := have.([]any)
-		if len(list) != len(want) {
-			return false
-		}
-		for i := range want {
-			if list[i] != want[i] {
-				return false
-			}
-		}
-		return true
-	case int64:
-		n, ok := have.(json.Number)
-		if !ok {
-			return have == nil && want == 0
-		}
-		got, err := n.Int64()
-		return err == nil && got == want
-	}
-	return want == have
+	return have != nil && vaultclient.HasValues(have.Data, p.wantRole(k))
 }
 
 // compare uses the provisioner token to detect drift that only a root token can fix, and adds it to the warnings.
