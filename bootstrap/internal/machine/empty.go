@@ -38,12 +38,8 @@ var emptyRows = []Row{
 	{Name: "empty-lost-keys", State: InitClaimed, Step: Retire, Pace: Now, When: func(f Facts) bool { return !f.Initialised && f.Markers && f.LiveKeys > 0 },
 		Trouble: custody, Why: withCustody("this pod holds the initialization claim, and the key store contains keys from an earlier attempt whose Vault was never unsealed; disabling those versions")},
 	{Name: "empty-claimed", State: InitClaimed, Step: Init, Pace: Now, When: func(f Facts) bool { return !f.Initialised },
-		Trouble: func(f Facts) Trouble { return f.InitFailed }, Why: func(f Facts) string {
-			if f.InitFailed.Is() {
-				return "this pod holds the initialization claim, but Vault rejected the initialization; retrying: " + f.InitFailed.Text
-			}
-			return "this pod holds the initialization claim; initializing Vault"
-		}},
+		Trouble: initFailed, Why: either("this pod holds the initialization claim; initializing Vault",
+			"this pod holds the initialization claim, but Vault rejected the initialization; retrying: ", initFailed)},
 }
 
 // deleteKeysAdvice explains how to delete the keys of a Vault whose data is lost. It lists each secret, because another

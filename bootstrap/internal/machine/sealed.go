@@ -45,13 +45,7 @@ var sealedRows = []Row{
 				"-unseal-share-* that belong to this pod's data. Keep newer versions enabled: the sidecar also tries older ones"
 		}},
 	{Name: "sealed", State: KeysStored, Step: Unseal, Pace: Now, When: func(f Facts) bool { return f.Sealed },
-		Trouble: sealed, Why: func(f Facts) string {
-			const doing = "Vault is sealed; fetching the unseal keys and unsealing it"
-			if t := sealed(f); t.Is() {
-				return doing + " (the last attempt failed; retrying): " + t.Text
-			}
-			return doing
-		}},
+		Trouble: sealed, Why: with("Vault is sealed; fetching the unseal keys and unsealing it", sealed)},
 }
 
 func hold(f Facts) Trouble { return Trouble{Kind: "held: " + f.Hold} }

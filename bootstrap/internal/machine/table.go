@@ -70,16 +70,14 @@ func sealed(f Facts) Trouble {
 	}
 	return f.Unsealing
 }
-func marking(f Facts) Trouble { return f.Marking }
-func ending(f Facts) Trouble  { return f.Ending }
-func silence(f Facts) Trouble { return f.Silence }
+func marking(f Facts) Trouble      { return f.Marking }
+func ending(f Facts) Trouble       { return f.Ending }
+func silence(f Facts) Trouble      { return f.Silence }
+func initFailed(f Facts) Trouble   { return f.InitFailed }
+func provisioning(f Facts) Trouble { return f.Provision }
 
-func silent(f Facts) string {
-	if f.Silence.Is() {
-		return "Vault is not responding on this pod's loopback address: " + f.Silence.Text
-	}
-	return "waiting for Vault's first response"
-}
+var silent = either("waiting for Vault's first response",
+	"Vault is not responding on this pod's loopback address: ", silence)
 
 func fixedText(s string) func(Facts) string { return func(Facts) string { return s } }
 
@@ -87,11 +85,16 @@ func withCustody(doing string) func(Facts) string { return with(doing, custody) 
 
 // with returns a Why function that appends the last failure to the description.
 func with(doing string, problem func(Facts) Trouble) func(Facts) string {
+	return either(doing, doing+" (the last attempt failed; retrying): ", problem)
+}
+
+// either returns a Why function that returns normal or, after a failure, failing followed by that failure.
+func either(normal, failing string, problem func(Facts) Trouble) func(Facts) string {
 	return func(f Facts) string {
 		if t := problem(f); t.Is() {
-			return doing + " (the last attempt failed; retrying): " + t.Text
+			return failing + t.Text
 		}
-		return doing
+		return normal
 	}
 }
 

@@ -35,26 +35,15 @@ var openRows = []Row{
 	{Name: "open-rotating", State: Serving, Pace: Watch, When: func(f Facts) bool { return f.Rotating },
 		Why: fixedText("Vault is unsealed and active, and its keys are being rotated")},
 	{Name: "open-unprovisioned", State: Unsealed, Step: Provision, Pace: Now, When: func(f Facts) bool { return !f.Provisioned },
-		Trouble: func(f Facts) Trouble { return f.Provision }, Why: func(f Facts) string {
-			if f.Provision.Is() {
-				return "Vault is unsealed and active, but provisioning is incomplete; retrying: " + f.Provision.Text
-			}
-			return "Vault is unsealed and active; checking policies, audit devices and the provisioner token"
-		}},
+		Trouble: provisioning,
+		Why: either("Vault is unsealed and active; checking policies, audit devices and the provisioner token",
+			"Vault is unsealed and active, but provisioning is incomplete; retrying: ", provisioning)},
 	{Name: "open-renew", State: Provisioned, Step: Renew, Pace: Now, When: func(f Facts) bool { return f.RenewDue },
-		Trouble: func(f Facts) Trouble { return f.Provision }, Why: func(f Facts) string {
-			if f.Provision.Is() {
-				return "cannot renew the provisioner token; retrying: " + f.Provision.Text
-			}
-			return "the provisioner token is due for renewal"
-		}},
+		Trouble: provisioning, Why: either("the provisioner token is due for renewal",
+			"cannot renew the provisioner token; retrying: ", provisioning)},
 	{Name: "open-active", State: Serving, Pace: Watch, When: func(Facts) bool { return true },
-		Trouble: func(f Facts) Trouble { return f.Provision }, Why: func(f Facts) string {
-			if f.Provision.Is() {
-				return "Vault is unsealed, active and provisioned, with a warning: " + f.Provision.Text
-			}
-			return "Vault is unsealed, active and provisioned"
-		}},
+		Trouble: provisioning, Why: either("Vault is unsealed, active and provisioned",
+			"Vault is unsealed, active and provisioned, with a warning: ", provisioning)},
 }
 
 func quorumLost(f Facts) string {

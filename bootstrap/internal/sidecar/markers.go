@@ -23,10 +23,7 @@ func (s *Sidecar) markers() {
 		return
 	}
 	err := s.readMarkers()
-	f.Storage = machine.Trouble{}
-	if err != nil {
-		f.Storage = machine.Trouble{Kind: "unreadable", Text: err.Error()}
-	}
+	f.Storage = trouble("unreadable", err)
 	s.settled = open && err == nil && f.Fresh == "" && !f.Loaded && !f.Rebuild && !f.Restoring
 }
 
@@ -56,10 +53,7 @@ func (s *Sidecar) readMarkers() error {
 
 // marked records the result of a marker change in the facts.
 func (s *Sidecar) marked(err error) error {
-	s.facts.Marking = machine.Trouble{}
-	if err != nil {
-		s.facts.Marking = machine.Trouble{Kind: "failing", Text: err.Error()}
-	}
+	s.facts.Marking = trouble("failing", err)
 	return err
 }
 
@@ -103,9 +97,9 @@ func (s *Sidecar) rebuild(ctx context.Context) error {
 	if s.o.Self == nil || s.now().Before(s.deleteAt) {
 		return nil
 	}
-	s.facts.Restart = machine.Trouble{}
-	if err := s.o.Self.Delete(ctx); err != nil {
-		s.facts.Restart = machine.Trouble{Kind: "failing", Text: err.Error()}
+	err := s.o.Self.Delete(ctx)
+	s.facts.Restart = trouble("failing", err)
+	if err != nil {
 		return err
 	}
 	s.deleteAt = s.now().Add(deleteAgain)

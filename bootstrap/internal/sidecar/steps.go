@@ -82,11 +82,18 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 	return s.method.do(ctx, step)
 }
 
+// trouble converts the result of a step to a fact, which is zero after a success.
+func trouble(kind string, err error) machine.Trouble {
+	if err == nil {
+		return machine.Trouble{}
+	}
+	return machine.Trouble{Kind: kind, Text: err.Error()}
+}
+
 // custody records a step's key store failure in the facts.
 func (s *Sidecar) custody(err error) error {
-	s.facts.Custody = machine.Trouble{}
+	s.facts.Custody = trouble(keys.Kind(err), err)
 	if err != nil {
-		s.facts.Custody = machine.Trouble{Kind: keys.Kind(err), Text: err.Error()}
 		s.count(err)
 	}
 	return err
@@ -173,9 +180,8 @@ func (s *Sidecar) init(ctx context.Context) error {
 		return nil
 	}
 	k, err := s.method.initialize(ctx)
-	s.facts.InitFailed = machine.Trouble{}
+	s.facts.InitFailed = trouble("refused", err)
 	if err != nil {
-		s.facts.InitFailed = machine.Trouble{Kind: "refused", Text: err.Error()}
 		return err
 	}
 	s.manualKeys, s.facts.KeysInHand, s.incomplete = k, true, true
@@ -233,9 +239,8 @@ func (s *Sidecar) provisioned(r provision.Result, err error) error {
 		s.tokensLast(r.Tokens)
 	}
 	f := &s.facts
-	f.Provision = machine.Trouble{}
+	f.Provision = trouble("failing", err)
 	if err != nil {
-		f.Provision = machine.Trouble{Kind: "failing", Text: err.Error()}
 		s.incomplete = s.incomplete || errors.Is(err, provision.ErrDead)
 		if failed := (*keys.Failure)(nil); errors.As(err, &failed) {
 			s.count(failed)

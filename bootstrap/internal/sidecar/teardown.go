@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 )
 
@@ -89,9 +88,6 @@ func (s *Sidecar) endVault() error { return s.signaled(s.o.Teardown.End()) }
 
 // signaled records the result of a request to Vault's container in the facts.
 func (s *Sidecar) signaled(err error) error {
-	s.facts.Ending = machine.Trouble{}
-	if err != nil {
-		s.facts.Ending = machine.Trouble{Kind: "failing", Text: err.Error()}
-	}
+	s.facts.Ending = trouble("failing", err)
 	return err
 }
