@@ -241,7 +241,7 @@ func (p *ownPod) Annotations(ctx context.Context) (map[string]string, error) {
 	return pod.Annotations, nil
 }
 
-// RemoveAnnotations implements sidecar.AnnotationRemover.
+// RemoveAnnotations implements sidecar.Self.
 func (p *ownPod) RemoveAnnotations(ctx context.Context, annotations map[string]string) error {
 	return p.client.RemoveAnnotations(ctx, p.name, annotations)
 }

@@ -104,6 +104,8 @@ func (p *pod) empty() {
 // Annotations implements sidecar.Self.
 func (p *pod) Annotations(context.Context) (map[string]string, error) { return nil, nil }
 
+func (p *pod) RemoveAnnotations(context.Context, map[string]string) error { return nil }
+
 // Delete implements sidecar.Self: Vault is restarted.
 func (p *pod) Delete(context.Context) error {
 	p.Kill()

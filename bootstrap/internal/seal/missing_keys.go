@@ -19,11 +19,6 @@ const (
 	olderEvery = 11
 )
 
-// Peeker is a Source that can check with one call whether a secret's newest version is readable.
-type Peeker interface {
-	Readable(ctx context.Context, id string) error
-}
-
 // shortage records that the last attempt fetched too few unseal keys.
 type shortage struct {
 	err   error    // the error of that attempt
@@ -70,8 +65,8 @@ func (o *Opener) lastShortage(ctx context.Context, now time.Time) error {
 
 // readable checks the newest version of a key, or all versions.
 func (o *Opener) readable(ctx context.Context, id string, all bool) error {
-	if p, ok := o.Shares.(Peeker); ok && !all {
-		return p.Readable(ctx, id)
+	if !all {
+		return o.Shares.Readable(ctx, id)
 	}
 	share, err := o.Shares.Get(ctx, id)
 	clear(share)

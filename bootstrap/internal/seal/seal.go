@@ -26,6 +26,8 @@ const HoldFor = 30 * time.Second
 type Source interface {
 	Share(i int) string
 	Get(ctx context.Context, id string) ([]byte, error)
+	// Readable checks with one call whether a secret's newest version is readable.
+	Readable(ctx context.Context, id string) error
 	AllShares(ctx context.Context) (shares [][]byte, unread error)
 }
 

@@ -98,6 +98,11 @@ func (s *source) Get(_ context.Context, id string) ([]byte, error) {
 	return []byte(id), nil
 }
 
+func (s *source) Readable(ctx context.Context, id string) error {
+	_, err := s.Get(ctx, id)
+	return err
+}
+
 func (s *source) AllShares(ctx context.Context) (shares [][]byte, _ error) {
 	for i := range 5 {
 		if share, err := s.Get(ctx, s.Share(i)); err == nil {

@@ -30,6 +30,8 @@ func (v *versioned) Get(_ context.Context, id string) ([]byte, error) {
 	return bytes.Clone(v.keys[i]), err
 }
 
+func (*versioned) Readable(context.Context, string) error { return nil }
+
 func (v *versioned) AllShares(context.Context) ([][]byte, error) {
 	for _, key := range v.keys {
 		v.read = append(v.read, bytes.Clone(key))

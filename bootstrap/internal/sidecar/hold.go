@@ -24,6 +24,8 @@ const (
 // Self is the sidecar's own pod in Kubernetes.
 type Self interface {
 	Annotations(ctx context.Context) (map[string]string, error)
+	// RemoveAnnotations removes the annotations if they all still have these values.
+	RemoveAnnotations(ctx context.Context, annotations map[string]string) error
 	// Delete deletes the pod, so that its controller recreates it.
 	Delete(ctx context.Context) error
 }

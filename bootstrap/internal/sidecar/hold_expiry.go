@@ -16,12 +16,6 @@ const (
 	heartbeatTimeout = time.Minute
 )
 
-// AnnotationRemover is implemented by a Self that can remove an expired hold from the pod.
-type AnnotationRemover interface {
-	// RemoveAnnotations removes the annotations if they all still have these values.
-	RemoveAnnotations(ctx context.Context, annotations map[string]string) error
-}
-
 // holdExpiry detects the hold of a killed run. It uses only the local clock, because the run is on another machine.
 type holdExpiry struct {
 	heartbeat string
@@ -44,9 +38,7 @@ func (e *holdExpiry) observe(annotations map[string]string, now time.Time) (expi
 
 // removeExpired keeps an expired hold from misleading an operator, or from delaying the next unseal.
 func (h *holder) removeExpired(ctx context.Context, annotations map[string]string) {
-	if remover, ok := h.self.(AnnotationRemover); ok {
-		_ = remover.RemoveAnnotations(ctx, map[string]string{ // the next poll retries
-			machine.HoldAnnotation: annotations[machine.HoldAnnotation], heartbeatAnnotation: annotations[heartbeatAnnotation],
-		})
-	}
+	_ = h.self.RemoveAnnotations(ctx, map[string]string{ // the next poll retries
+		machine.HoldAnnotation: annotations[machine.HoldAnnotation], heartbeatAnnotation: annotations[heartbeatAnnotation],
+	})
 }

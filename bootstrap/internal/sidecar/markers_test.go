@@ -41,6 +41,8 @@ func (p *fakePod) Annotations(ctx context.Context) (map[string]string, error) {
 	return hold, err
 }
 
+func (*fakePod) RemoveAnnotations(context.Context, map[string]string) error { return nil }
+
 func (p *fakePod) Delete(context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
