@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
 const (
@@ -31,16 +33,9 @@ func (t *Taker) streaming(ctx context.Context) (streaming context.Context, end f
 	}
 	if t.Leaving != nil {
 		go func() {
-			tick := time.NewTicker(leavingEvery)
-			defer tick.Stop()
-			for ctx.Err() == nil {
+			for ; ctx.Err() == nil; delay.Sleep(ctx, leavingEvery) {
 				if t.Leaving() {
 					abort()
-					return
-				}
-				select {
-				case <-ctx.Done():
-				case <-tick.C:
 				}
 			}
 		}()

@@ -138,7 +138,7 @@ func (t *Taker) Run(ctx context.Context) {
 		}
 		t.refreshStatus(ctx)
 		if wait := max(time.Until(t.report.Next), time.Until(t.again)); wait > 0 {
-			t.sleep(ctx, min(wait, statusInterval))
+			t.pause(ctx, time.After(min(wait, statusInterval)))
 			continue
 		}
 		due, err := t.due(ctx)
@@ -212,13 +212,7 @@ func (t *Taker) sendReport() {
 	}
 }
 
-// sleep waits d, less if the role changes or ctx ends.
-func (t *Taker) sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	t.pause(ctx, timer.C)
-}
-
+// pause returns when the wait is over, the role changes or ctx ends.
 func (t *Taker) pause(ctx context.Context, over <-chan time.Time) {
 	select {
 	case <-ctx.Done():

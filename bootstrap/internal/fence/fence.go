@@ -159,10 +159,8 @@ func (f *Fence) next(r result) time.Duration {
 // pause waits d, less if the role changes, Vault announces something or ctx
 // ends.
 func (f *Fence) pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 	case <-f.wake:
 		f.failures = 0
 	case <-f.o.Registration.News():

@@ -20,6 +20,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
 const (
@@ -70,30 +72,21 @@ func (u *Updater) Run(ctx context.Context) {
 	var heartbeat sync.WaitGroup
 	defer heartbeat.Wait()
 	heartbeat.Go(func() { u.heartbeat(ctx) })
-	for failing := false; ; {
+	for failing := false; ctx.Err() == nil; {
 		wait := u.read(ctx)
 		err := u.write()
 		if err != nil && !failing {
 			u.Log.Warn("Vault finds restarted peers only through DNS, which may be cached", "pod", u.Pod, "error", err.Error())
 		}
 		failing = err != nil
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
+		delay.Sleep(ctx, wait)
 	}
 }
 
 // heartbeat touches the file until ctx is done. It runs separately, because a read can wait seconds for the API server.
 func (u *Updater) heartbeat(ctx context.Context) {
-	for {
+	for ; ctx.Err() == nil; delay.Sleep(ctx, heartbeatEvery) {
 		_ = os.Chtimes(u.Path, time.Time{}, time.Now()) // Run reports a file that cannot be written
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(heartbeatEvery):
-		}
 	}
 }
 

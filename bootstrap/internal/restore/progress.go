@@ -1,10 +1,13 @@
 package restore
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
 // logEvery is the interval between progress messages. An idle kubectl connection is closed after a few minutes.
@@ -38,22 +41,15 @@ func (p *progress) read(r io.Reader) io.Reader { return io.TeeReader(r, p) }
 
 // startLogging logs the progress periodically until stop is called.
 func (p *progress) startLogging(log *slog.Logger) (stop func()) {
-	done := make(chan struct{})
+	ctx, cancel := context.WithCancel(context.Background())
 	var ended sync.WaitGroup
 	ended.Go(func() {
-		tick := time.NewTicker(logEvery)
-		defer tick.Stop()
-		for {
-			select {
-			case <-done:
-				return
-			case <-tick.C:
-			}
+		for delay.Sleep(ctx, logEvery); ctx.Err() == nil; delay.Sleep(ctx, logEvery) {
 			p.mu.Lock()
 			doing, took, bytes := p.doing, time.Since(p.since), p.bytes
 			p.mu.Unlock()
 			log.Info("restoring: still "+doing, "seconds", int(took.Seconds()), "megabytes", bytes>>20)
 		}
 	})
-	return func() { close(done); ended.Wait() }
+	return func() { cancel(); ended.Wait() }
 }

@@ -159,12 +159,10 @@ func (s *Sidecar) hold(ctx context.Context, now time.Time) {
 
 // wait reports whether done was closed in time.
 func wait(ctx context.Context, done <-chan struct{}, atMost time.Duration) bool {
-	t := time.NewTimer(atMost)
-	defer t.Stop()
 	select {
 	case <-done:
 		return true
-	case <-t.C:
+	case <-time.After(atMost):
 	case <-ctx.Done():
 	}
 	return false
