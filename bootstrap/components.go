@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/catchup"
@@ -26,7 +28,6 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
-	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
@@ -120,7 +121,8 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		p.sidecar.Namespace, p.sidecar.Provisioner.Namespace = client.Namespace(), client.Namespace()
 		p.sidecar.Holder = keys.Holder(c.pod, client.Namespace(), client.Cluster())
 		p.hosts = c.hostsUpdater(client, log)
-		err = c.labels(&p, client, fence.Options{Pod: c.pod, Pods: podNames(c.pod, peers), Kube: client, Self: own,
+		pods := slices.AppendSeq([]string{c.pod}, maps.Keys(peers))
+		err = c.labels(&p, client, fence.Options{Pod: c.pod, Pods: pods, Kube: client, Self: own,
 			Peers: fence.Askers(peers), Board: board, Log: log})
 	case c.registrar != "":
 		err = fmt.Errorf("cannot forward Vault's service registration labels to the API server (leave --registrar-listen empty to disable forwarding): %w", kubeErr)
@@ -216,14 +218,6 @@ func (c *config) markers() (*storage.Dir, error) {
 		return nil, nil
 	}
 	return storage.Open(c.storageDir)
-}
-
-func podNames(own string, peers map[string]*vault.Client) []string {
-	names := []string{own}
-	for pod := range peers {
-		names = append(names, pod)
-	}
-	return names
 }
 
 // ownPod implements sidecar.Self for this pod.

@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -79,11 +80,7 @@ func (g *Gate) Resume(at Progress) {
 }
 
 // Shut closes the gate because the local Vault is sealed or down.
-func (g *Gate) Shut() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.at = Progress{}
-}
+func (g *Gate) Shut() { g.Resume(Progress{}) }
 
 // SetDefect records why the cluster cannot rely on the standby. An empty reason means that it can.
 func (g *Gate) SetDefect(reason string) {
@@ -164,9 +161,5 @@ func (g *Gate) active(ctx context.Context) uint64 {
 		})
 	}
 	wg.Wait()
-	highest := uint64(0)
-	for _, index := range indexes {
-		highest = max(highest, index)
-	}
-	return highest
+	return slices.Max(append(indexes, 0))
 }

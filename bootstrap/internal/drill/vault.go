@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/offline"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
+	"github.com/vaultproof/vaultproof/pkg/base/child"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 )
 
@@ -54,7 +55,7 @@ func (d *drill) restore(ctx context.Context, c candidate) (err error) {
 			return
 		}
 		if err != nil {
-			d.log.Warn("last log lines of the temporary Vault", "log", d.logTail())
+			d.log.Warn("last log lines of the temporary Vault", "log", child.Tail(d.file("log"), tail))
 		}
 		cancel()
 		for range t.ended { // its files can be deleted once it is gone
@@ -214,14 +215,5 @@ func (t *trial) await(ctx context.Context, done func(context.Context) (bool, err
 }
 
 var errEnded = errors.New("the process exited")
-
-// logTail returns the end of Vault's log.
-func (d *drill) logTail() string {
-	raw, err := os.ReadFile(d.file("log"))
-	if err != nil {
-		return err.Error()
-	}
-	return string(raw[max(0, len(raw)-tail):])
-}
 
 func (d *drill) file(name string) string { return filepath.Join(d.dir, name) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/registrar"
@@ -31,10 +32,8 @@ func (f *Fence) withOtherLabels(changes []change, pods map[string]seen, announce
 	if !read || own.err != nil {
 		return changes
 	}
-	for _, c := range changes {
-		if c.pod.Name == f.o.Pod {
-			return changes
-		}
+	if slices.ContainsFunc(changes, func(c change) bool { return c.pod.Name == f.o.Pod }) {
+		return changes
 	}
 	to := map[string]string{}
 	for key, want := range announced.Labels {

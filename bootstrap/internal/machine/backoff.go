@@ -39,8 +39,6 @@ func (p Pace) wait(turns int, failed bool) time.Duration {
 
 // grow doubles from base, times times, up to limit.
 func grow(base, limit time.Duration, times int) time.Duration {
-	for ; times > 0 && base < limit; times-- {
-		base *= 2
-	}
-	return min(base, limit)
+	const enough = 10 // reaches every limit, without an overflow
+	return min(base<<min(times, enough), limit)
 }

@@ -3,10 +3,13 @@ package provision
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
 )
 
@@ -61,14 +64,10 @@ func auditName(file string) string {
 
 // unusedMount returns name, or name-2 and so on if the mount is taken because the file moved or two share a base name.
 func unusedMount(name string, have map[string]*api.Audit) string {
-	for unused, n := name, 2; ; n++ {
-		taken := false
-		for mount := range have {
-			taken = taken || strings.HasPrefix(mount, unused+"/")
-		}
-		if !taken {
-			return unused
-		}
+	mounts, unused := slices.Collect(maps.Keys(have)), name
+	taken := func(mount string) bool { return strings.HasPrefix(mount, unused+"/") }
+	for n := 2; slices.ContainsFunc(mounts, taken); n++ {
 		unused = fmt.Sprintf("%s-%d", name, n)
 	}
+	return unused
 }

@@ -98,13 +98,12 @@ func (p *Provisioner) issue(ctx context.Context, maker *api.Client, k kind) (tok
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), issueTimeout)
 	defer cancel()
 	failpoint.Hit("before-create-token-" + k.policy)
-	renewable := true
 	s, err := maker.Auth().Token().CreateWithRoleWithContext(ctx, &api.TokenCreateRequest{
 		Policies:        []string{p.name(k.policy)},
 		NoDefaultPolicy: true,
 		// The role also sets the period, but only this value appears in the token itself.
 		Period:      fmt.Sprintf("%ds", int(p.period(k).Seconds())),
-		Renewable:   &renewable,
+		Renewable:   new(true),
 		DisplayName: k.policy,
 	}, p.name(k.policy))
 	if err != nil {

@@ -3,6 +3,7 @@ package registrar
 import (
 	"context"
 	"maps"
+	"strconv"
 	"sync"
 	"time"
 
@@ -108,7 +109,8 @@ func (m *Memory) Learn(seq uint64, h vault.Health) {
 	}
 	m.due = m.due || !h.Sealed
 	maps.Copy(m.state.Labels, map[string]string{
-		Sealed: word(h.Sealed), Initialised: word(h.Initialised), PerfStandby: word(h.PerfStandby), Version: sanitize(h.Version)})
+		Sealed: strconv.FormatBool(h.Sealed), Initialised: strconv.FormatBool(h.Initialised),
+		PerfStandby: strconv.FormatBool(h.PerfStandby), Version: sanitize(h.Version)})
 	m.change()
 }
 
@@ -167,11 +169,4 @@ func (m *Memory) wait(ctx context.Context, ok func() bool) {
 			return
 		}
 	}
-}
-
-func word(b bool) string {
-	if b {
-		return "true"
-	}
-	return "false"
 }

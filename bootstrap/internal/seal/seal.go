@@ -122,12 +122,7 @@ func (o *Opener) get(ctx context.Context, t int, now time.Time) (failed map[int]
 
 // exhausted reports whether the key store's quota is used up, so that requesting other keys is pointless.
 func exhausted(failed map[int]error) bool {
-	for _, err := range failed {
-		if errors.Is(err, custody.ErrQuota) {
-			return true
-		}
-	}
-	return false
+	return errors.Is(errors.Join(slices.Collect(maps.Values(failed))...), custody.ErrQuota)
 }
 
 // fetch fetches the keys from index start up to end.

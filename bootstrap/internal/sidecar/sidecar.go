@@ -308,7 +308,7 @@ func (s *Sidecar) opened(now time.Time) {
 	if !s.answeredAt.IsZero() {
 		s.lastUnseal = now.Sub(s.answeredAt)
 		s.o.Log.Info("vault unsealed", "pod", s.o.Pod, "sinceAnswerMs", s.lastUnseal.Milliseconds(),
-			"sinceClosedMs", sinceOr(now, s.closedAt, s.answeredAt).Milliseconds())
+			"sinceClosedMs", now.Sub(cmp.Or(s.closedAt, s.answeredAt)).Milliseconds())
 	}
 	s.answeredAt, s.joinUntil, s.closedAt = time.Time{}, time.Time{}, time.Time{}
 	s.unsealer.Wipe()
@@ -317,13 +317,6 @@ func (s *Sidecar) opened(now time.Time) {
 	if !s.Initializing() {
 		f.Custody = machine.Trouble{}
 	}
-}
-
-func sinceOr(now, t, or time.Time) time.Duration {
-	if t.IsZero() {
-		t = or
-	}
-	return now.Sub(t)
 }
 
 // role queries Vault's role. A failure leaves the role unchanged, because the seal status determines availability.

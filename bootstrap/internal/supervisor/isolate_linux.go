@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -64,14 +63,6 @@ func (c container) isolate(args []string) error {
 	}()
 	err = c.control.Update(func(s *control.State) { s.Process.PID = command.Process.Pid })
 	return errors.Join(err, <-ended)
-}
-
-func urlPort(address string) string {
-	parsed, err := url.Parse(address)
-	if err != nil {
-		return ""
-	}
-	return parsed.Port()
 }
 
 // serveKMSProxy returns the address of a proxy that leads only to Cloud KMS, and runs until the process exits.

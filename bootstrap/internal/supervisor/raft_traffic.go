@@ -27,12 +27,16 @@ type socket struct {
 
 // raftPort returns 0, which no socket has, if the variable has no port.
 func (c container) raftPort() uint16 {
-	address, err := url.Parse(c.getenv("VAULT_CLUSTER_ADDR"))
-	if err != nil {
-		return 0
-	}
-	port, _ := strconv.ParseUint(address.Port(), 10, 16)
+	port, _ := strconv.ParseUint(urlPort(c.getenv("VAULT_CLUSTER_ADDR")), 10, 16)
 	return uint16(port)
+}
+
+func urlPort(address string) string {
+	parsed, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	return parsed.Port()
 }
 
 // lastContact returns when data last arrived on Raft's port, or the zero time if it has no connection. Only an unsealed
