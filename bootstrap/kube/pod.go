@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Pod is the pod metadata that the sidecar uses.
+// Pod is the pod metadata that the sidecar uses. It is decoded by the names of its fields.
 type Pod struct {
 	Name, UID string
 	// ResourceVersion changes with every change of the object. A write that
@@ -25,13 +25,9 @@ type Pod struct {
 // wirePod is the part of the API's object that matters here.
 type wirePod struct {
 	Metadata struct {
-		Name            string            `json:"name"`
-		UID             string            `json:"uid"`
-		ResourceVersion string            `json:"resourceVersion"`
-		Labels          map[string]string `json:"labels"`
-		Annotations     map[string]string `json:"annotations"`
-		Deleted         string            `json:"deletionTimestamp"`
-	} `json:"metadata"`
+		Pod
+		DeletionTimestamp string
+	}
 }
 
 // Pod reads a pod.
@@ -44,7 +40,8 @@ func (c *Client) Pod(ctx context.Context, name string) (Pod, error) {
 	if m.Name != name || m.ResourceVersion == "" {
 		return Pod{}, fmt.Errorf("reading pod %s: %w: the response describes %q, resource version %q", name, ErrUnavailable, m.Name, m.ResourceVersion)
 	}
-	return Pod{Name: m.Name, UID: m.UID, ResourceVersion: m.ResourceVersion, Labels: m.Labels, Annotations: m.Annotations, Terminating: m.Deleted != ""}, nil
+	m.Terminating = m.DeletionTimestamp != ""
+	return m.Pod, nil
 }
 
 // Address returns a pod's IP address, or the zero value if it has none yet.

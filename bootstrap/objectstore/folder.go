@@ -1,7 +1,6 @@
 package objectstore
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -10,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 )
@@ -92,7 +90,7 @@ func (f *folder) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 
 // List implements Store.
 func (f *folder) List(_ context.Context, prefix string) ([]Object, error) {
-	entries, err := os.ReadDir(f.path)
+	entries, err := os.ReadDir(f.path) // sorted by name
 	if err != nil {
 		return nil, f.failed("listing", "", err)
 	}
@@ -109,7 +107,6 @@ func (f *folder) List(_ context.Context, prefix string) ([]Object, error) {
 		}
 		out = append(out, Object{Name: e.Name(), Size: fi.Size(), Created: fi.ModTime().UTC()})
 	}
-	slices.SortFunc(out, func(a, b Object) int { return cmp.Compare(a.Name, b.Name) })
 	return out, nil
 }
 

@@ -155,7 +155,6 @@ func (i *Info) read(name string, r io.Reader, sum hash.Hash, begun func(Meta)) e
 
 // compare verifies the files against the checksum list.
 func (i *Info) compare(sums map[string]string) error {
-	listed := 0
 	for line := range strings.Lines(string(i.Sums)) {
 		want, name, ok := strings.Cut(strings.TrimSpace(line), "  ")
 		if !ok {
@@ -164,7 +163,6 @@ func (i *Info) compare(sums map[string]string) error {
 		if got, found := sums[name]; !found || !strings.EqualFold(got, want) {
 			return fmt.Errorf("%s in the archive does not match its listed checksum", name)
 		}
-		listed++
 	}
 	for _, name := range []string{metaFile, stateFile} {
 		if !bytes.Contains(i.Sums, []byte("  "+name)) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -151,7 +150,9 @@ func (s Surroundings) Collect(out chan<- prometheus.Metric) {
 	if leaf, err := s.Vault.Certificate(ctx); err == nil {
 		gauge(certificateDesc, time.Until(leaf.NotAfter).Seconds())
 	}
-	if fs, err := s.storage(); err == nil {
+	var fs unix.Statfs_t
+	err := unix.Statfs(s.StorageDir, &fs)
+	if err == nil {
 		gauge(storageFreeDesc, float64(fs.Bavail)*float64(fs.Bsize))
 		gauge(storageSizeDesc, float64(fs.Blocks)*float64(fs.Bsize))
 	}
@@ -163,11 +164,4 @@ func (s Surroundings) Collect(out chan<- prometheus.Metric) {
 		gauge(memoryUsedDesc, used)
 		gauge(memoryLimitDesc, limit)
 	}
-}
-
-func (s Surroundings) storage() (fs unix.Statfs_t, err error) {
-	if err := unix.Statfs(s.StorageDir, &fs); err != nil {
-		return fs, fmt.Errorf("reading the volume usage of %s: %w", s.StorageDir, err)
-	}
-	return fs, nil
 }

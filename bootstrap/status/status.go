@@ -4,12 +4,15 @@
 package status
 
 import (
+	"context"
 	"encoding/json"
+	"log/slog"
 	"net/http"
 	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/podtls"
 )
 
 // stuckAfter is how long a turn of the machine may take before the sidecar no
@@ -237,4 +240,10 @@ func answer(w http.ResponseWriter, ok bool, body any) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 	_, _ = w.Write(append(raw, '\n')) // the caller may be gone
+}
+
+// Serve answers on address until ctx ends. The certificate is read again when
+// its file changes.
+func Serve(ctx context.Context, address, certFile, keyFile string, h http.Handler, log *slog.Logger) error {
+	return podtls.Server{Address: address, CertFile: certFile, KeyFile: keyFile, What: "status requests", Flag: "--listen", Log: log}.Serve(ctx, h)
 }
