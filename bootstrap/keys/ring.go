@@ -69,26 +69,27 @@ func (r *Ring) Readable(ctx context.Context, id string) error {
 
 // Read is like Get, and also returns the number of the version.
 func (r *Ring) Read(ctx context.Context, id string) (custody.Secret, error) {
-	return r.access(ctx, id, func(ctx context.Context) (custody.Secret, error) { return r.Store.Read(ctx, id) })
+	return access(ctx, r, id, func(ctx context.Context) (custody.Secret, error) { return r.Store.Read(ctx, id) })
 }
 
 // ReadVersion reads a version by its number.
 func (r *Ring) ReadVersion(ctx context.Context, id, version string) (custody.Secret, error) {
-	return r.access(ctx, id, func(ctx context.Context) (custody.Secret, error) { return r.Store.ReadVersion(ctx, id, version) })
+	return access(ctx, r, id, func(ctx context.Context) (custody.Secret, error) { return r.Store.ReadVersion(ctx, id, version) })
 }
 
 // Versions lists a secret's versions, newest first. It counts as a use, because the key store's client also reads
 // payloads while the list lags.
 func (r *Ring) Versions(ctx context.Context, id string) ([]custody.Version, error) {
-	return r.access(ctx, id, func(ctx context.Context) ([]custody.Version, error) { return r.Store.Versions(ctx, id) })
+	return access(ctx, r, id, func(ctx context.Context) ([]custody.Version, error) { return r.Store.Versions(ctx, id) })
 }
 
 // access is [Call] for a request in which a secret passes through memory.
-func (r *Ring) access[T any](ctx context.Context, id string, request func(context.Context) (T, error)) (result T, err error) {
+func access[T any](ctx context.Context, r *Ring, id string, request func(context.Context) (T, error)) (T, error) {
 	if r.Used != nil {
 		r.Used()
 	}
-	err = Call(ctx, id, func(ctx context.Context) error {
+	var result T
+	err := Call(ctx, id, func(ctx context.Context) (err error) {
 		result, err = request(ctx)
 		return err
 	})
@@ -146,7 +147,7 @@ func (r *Ring) ensure(ctx context.Context, id string) (denied, err error) {
 // write adds a version to a secret that is there, and reads it back.
 func (r *Ring) write(ctx context.Context, id string, payload []byte) (string, error) {
 	failpoint.Hit("before-add-" + id)
-	version, err := r.access(ctx, id, func(ctx context.Context) (string, error) { return r.Store.Add(ctx, id, payload) })
+	version, err := access(ctx, r, id, func(ctx context.Context) (string, error) { return r.Store.Add(ctx, id, payload) })
 	if err != nil {
 		return "", err
 	}
