@@ -50,8 +50,7 @@ func trackSources(t testing.TB, dir string) {
 		t.Fatalf("listing the packages of %s: %v", dir, err)
 	}
 	for source := range strings.Lines(string(out)) {
-		if _, err := os.ReadDir(strings.TrimSuffix(source, "\n")); err != nil {
-			t.Fatal(err)
-		}
+		_, err := os.ReadDir(strings.TrimSuffix(source, "\n"))
+		must(t, err)
 	}
 }

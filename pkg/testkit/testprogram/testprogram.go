@@ -186,10 +186,16 @@ func first(t testing.TB, names ...string) string {
 func absolute(t testing.TB, path string) string {
 	t.Helper()
 	path, err := filepath.Abs(path)
+	must(t, err)
+	return path
+}
+
+// must is testutil.Must, whose package needs more than the standard library.
+func must(t testing.TB, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return path
 }
 
 // missing ends the test.

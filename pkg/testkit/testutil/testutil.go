@@ -5,10 +5,12 @@ package testutil
 import (
 	"bytes"
 	"context"
+	"io/fs"
 	"math"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -167,4 +169,9 @@ func (b *Buffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.buf.String()
+}
+
+// Generated reports whether a directory holds the output of a tool. Tests that walk the source tree skip it.
+func Generated(entry fs.DirEntry) bool {
+	return entry.IsDir() && slices.Contains([]string{".git", ".terraform", "artifacts", "bin", "dist"}, entry.Name())
 }
