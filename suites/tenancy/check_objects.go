@@ -73,10 +73,7 @@ func (g *testObjects) deleteAccount(ctx context.Context, namespace, name string)
 // deleteAfterCheck registers the deletion of an object at the end of the check.
 func (g *testObjects) deleteAfterCheck(what string, remove func(context.Context) error) {
 	g.cleanup(func(ctx context.Context) error {
-		if err := owned.Warn(remove(ctx)); err != nil {
-			return fmt.Errorf("deleting %s in the tenant cluster: %w", what, err)
-		}
-		return nil
+		return withPrefix("deleting "+what+" in the tenant cluster", owned.Warn(remove(ctx)))
 	})
 }
 

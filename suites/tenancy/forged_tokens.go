@@ -42,10 +42,7 @@ func signedElsewhere(token string) (string, error) {
 		return "", fmt.Errorf("signing a token as another cluster: %w", err)
 	}
 	forged, err := jwt.Signed(signer).Claims(claims).Serialize()
-	if err != nil {
-		return "", fmt.Errorf("signing a token as another cluster: %w", err)
-	}
-	return forged, nil
+	return forged, withPrefix("signing a token as another cluster", err)
 }
 
 // unsigned returns a token with the same claims, the algorithm "none" and no signature.

@@ -50,6 +50,15 @@ func retry(ctx context.Context, do func() error) (err error) {
 	return err
 }
 
+// retryValue is retry for a function with a result.
+func retryValue[T any](ctx context.Context, get func(context.Context) (T, error)) (value T, err error) {
+	err = retry(ctx, func() error {
+		value, err = get(ctx)
+		return err
+	})
+	return value, err
+}
+
 // attempt is one login to try.
 type attempt struct {
 	what        string // describes the credential, for messages
@@ -143,10 +152,7 @@ func (e *Env) revokeToken(ctx context.Context, auth *api.SecretAuth) error {
 	}
 	// A token that may not revoke itself is revoked with its mount.
 	err = retry(ctx, func() error { return vaultclient.RevokeToken(ctx, client, auth.ClientToken) })
-	if err != nil {
-		return fmt.Errorf("revoking a token created by this check: %w", err)
-	}
-	return nil
+	return withPrefix("revoking a token created by this check", err)
 }
 
 // allBeForbidden checks that Vault rejected every attempt with 403.

@@ -57,10 +57,7 @@ func roleIn(data map[string]any) (boundRole, error) {
 	if err == nil {
 		err = json.Unmarshal(text, &role)
 	}
-	if err != nil {
-		return role, fmt.Errorf("decoding the role: %w", err)
-	}
-	return role, nil
+	return role, withPrefix("decoding the role", err)
 }
 
 // beBoundOnlyTo checks that a tenant's role is bound only to its service account, namespace and audience.
@@ -117,9 +114,7 @@ func roleLike(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, c
 // write writes a path with the provisioner token.
 func write(ctx context.Context, r *conformance.Case, path string, data map[string]any) error {
 	return asProvisioner(ctx, r, func(c *api.Client) error {
-		if _, err := c.Logical().WriteWithContext(ctx, path, data); err != nil {
-			return fmt.Errorf("writing %s with the provisioner token: %w", path, err)
-		}
-		return nil
+		_, err := c.Logical().WriteWithContext(ctx, path, data)
+		return withPrefix("writing "+path+" with the provisioner token", err)
 	})
 }

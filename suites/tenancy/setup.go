@@ -126,12 +126,8 @@ func setUp(ctx context.Context, r *conformance.Case, tool runner.Tool) (*Env, er
 }
 
 // plan retries a Terraform plan that fails, as it does while Vault has no active pod.
-func plan(ctx context.Context, w *runner.Workspace) (changes []runner.Change, err error) {
-	err = retry(ctx, func() error {
-		changes, err = w.Plan(ctx)
-		return err
-	})
-	return changes, err
+func plan(ctx context.Context, w *runner.Workspace) ([]runner.Change, error) {
+	return retryValue(ctx, w.Plan)
 }
 
 // planTenant returns the changes in the plan of a tenant's workspace.

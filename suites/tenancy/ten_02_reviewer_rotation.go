@@ -232,10 +232,8 @@ func (t *rotation) setReviewer(ctx context.Context, name string) error {
 // revoke invalidates a token by deleting the Secret that it is bound to.
 func (t *rotation) revoke(ctx context.Context, name string) error {
 	secrets := t.env.Cluster.Client.CoreV1().Secrets(t.space)
-	if _, err := kube.DeleteMarked(ctx, secrets, name, kube.Marks{Labels: runLabels(t.r.ID)}); err != nil {
-		return fmt.Errorf("deleting Secret %s/%s, which a reviewer token is bound to: %w", t.space, name, err)
-	}
-	return nil
+	_, err := kube.DeleteMarked(ctx, secrets, name, kube.Marks{Labels: runLabels(t.r.ID)})
+	return withPrefix("deleting Secret "+t.space+"/"+name+", which a reviewer token is bound to", err)
 }
 
 // restored verifies that the configuration equals the original.

@@ -96,20 +96,21 @@ func (c canaries) search(needles []leak.Needle) (*search, error) {
 // control makes Terraform leak the canaries, using the same tool as a tenant's workspace, and verifies that the search
 // finds them in every kind of file.
 func (c canaries) control(ctx context.Context, like *runner.Workspace, s *search) (err error) {
+	const module = "control module with deliberate leaks"
 	w, err := like.Another(leaky, map[string]any{"canaries": c})
 	if err != nil {
-		return fmt.Errorf("control module with deliberate leaks: %w", err)
+		return withPrefix(module, err)
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
 	if err := w.Apply(ctx); err != nil {
-		return fmt.Errorf("control module with deliberate leaks: %w", err)
+		return withPrefix(module, err)
 	}
 	if _, err := w.Plan(ctx); err != nil {
-		return fmt.Errorf("control module with deliberate leaks: %w", err)
+		return withPrefix(module, err)
 	}
 	seen, err := s.workspace(w)
 	if err != nil {
-		return fmt.Errorf("control module with deliberate leaks: %w", err)
+		return withPrefix(module, err)
 	}
 	return c.found(seen)
 }

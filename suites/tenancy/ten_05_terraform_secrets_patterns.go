@@ -3,6 +3,7 @@ package tenancy
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -48,10 +49,7 @@ func unzipped(content []byte) (parts [][]byte, err error) {
 			return nil, fmt.Errorf("opening %s in the archive: %w", file.Name, err)
 		}
 		part, err := io.ReadAll(r)
-		if err != nil {
-			return nil, fmt.Errorf("reading %s in the archive: %w", file.Name, err)
-		}
-		if err := r.Close(); err != nil {
+		if err := cmp.Or(err, r.Close()); err != nil {
 			return nil, fmt.Errorf("reading %s in the archive: %w", file.Name, err)
 		}
 		parts = append(parts, part)

@@ -80,14 +80,8 @@ func tryForbidden(ctx context.Context, r *conformance.Case, client *api.Client, 
 
 // alive verifies that the token is valid, because an invalid token is denied everything.
 func alive(ctx context.Context, client *api.Client) error {
-	err := retry(ctx, func() error {
-		_, err := client.Auth().Token().LookupSelfWithContext(ctx)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("the provisioner token does not work, so denied requests would prove nothing: %w", err)
-	}
-	return nil
+	_, err := retryValue(ctx, client.Auth().Token().LookupSelfWithContext)
+	return withPrefix("the provisioner token does not work, so denied requests would prove nothing", err)
 }
 
 // boundsOf returns the maximum capabilities of the provisioner on each path. An empty list allows nothing.
@@ -128,10 +122,8 @@ func boundsOf(all []tenancy.Tenant) map[string][]string {
 
 // capabilities returns a token's capabilities on the given paths.
 func capabilities(ctx context.Context, client *api.Client, paths []string) (map[string][]string, error) {
-	var response *api.Secret
-	err := retry(ctx, func() (err error) {
-		response, err = client.Logical().WriteWithContext(ctx, "sys/capabilities-self", map[string]any{"paths": paths})
-		return err
+	response, err := retryValue(ctx, func(ctx context.Context) (*api.Secret, error) {
+		return client.Logical().WriteWithContext(ctx, "sys/capabilities-self", map[string]any{"paths": paths})
 	})
 	if err != nil {
 		return nil, fmt.Errorf("reading the capabilities of the provisioner token: %w", err)
@@ -142,13 +134,11 @@ func capabilities(ctx context.Context, client *api.Client, paths []string) (map[
 		if !is {
 			return nil, fmt.Errorf("reading the capabilities of the provisioner token: the response has no entry for %s", path)
 		}
+		has[path] = []string{}
 		for _, one := range list {
 			if one != "deny" {
 				has[path] = append(has[path], fmt.Sprint(one))
 			}
-		}
-		if has[path] == nil {
-			has[path] = []string{}
 		}
 	}
 	return has, nil
@@ -159,12 +149,8 @@ func stayWithin(bounds map[string][]string) OmegaMatcher {
 	return conformance.Matcher(func(has map[string][]string) error {
 		var wrong []string
 		for _, path := range slices.Sorted(maps.Keys(bounds)) {
-			var more []string
-			for _, one := range has[path] {
-				if !slices.Contains(bounds[path], one) {
-					more = append(more, one)
-				}
-			}
+			allowed := func(capability string) bool { return slices.Contains(bounds[path], capability) }
+			more := slices.DeleteFunc(slices.Clone(has[path]), allowed)
 			if len(more) > 0 {
 				most := "nothing"
 				if len(bounds[path]) > 0 {

@@ -73,12 +73,8 @@ type tenantSnapshot struct {
 }
 
 // snapshot retries timeouts and server errors: the check is about data, not about latency.
-func (h *tenantData) snapshot(ctx context.Context) (s tenantSnapshot, err error) {
-	err = retry(ctx, func() error {
-		s, err = h.use(ctx)
-		return err
-	})
-	return s, err
+func (h *tenantData) snapshot(ctx context.Context) (tenantSnapshot, error) {
+	return retryValue(ctx, h.use)
 }
 
 // use reads or uses each item once, with the tenant's original token.

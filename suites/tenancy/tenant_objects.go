@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
@@ -46,24 +45,16 @@ func (e *Env) createTenantObjects(ctx context.Context, t tenancy.Tenant) error {
 	return bind(ctx, client, binding)
 }
 
-// deleteTenantObjects deletes the tenants' objects from their cluster.
+// deleteTenantObjects deletes the tenants' objects from their cluster. It does not wait until they are gone.
 func (e *Env) deleteTenantObjects(ctx context.Context) error {
 	client := e.Cluster.Client
 	var errs []error
 	for _, t := range e.both() {
 		name := bindingOf(t.Namespace, t.ServiceAccount, "").Name
-		if err := deleteMarked(ctx, client.RbacV1().ClusterRoleBindings(), name, own); err != nil {
-			errs = append(errs, fmt.Errorf("deleting ClusterRoleBinding %s in the tenant cluster: %w", name, err))
-		}
-		errs = append(errs, removeNamespace(ctx, client, t.Namespace))
+		err := deleteMarked(ctx, client.RbacV1().ClusterRoleBindings(), name, own)
+		errs = append(errs, withPrefix("deleting ClusterRoleBinding "+name+" in the tenant cluster", err))
+		err = owned.Warn(kube.DeleteMarkedNamespace(ctx, client, t.Namespace, kube.ManagedMarks()))
+		errs = append(errs, withPrefix("deleting namespace "+t.Namespace+" in the tenant cluster", err))
 	}
 	return errors.Join(errs...)
-}
-
-// removeNamespace deletes a namespace, and does not wait until it is gone.
-func removeNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
-	if err := owned.Warn(kube.DeleteMarkedNamespace(ctx, client, name, kube.ManagedMarks())); err != nil {
-		return fmt.Errorf("deleting namespace %s in the tenant cluster: %w", name, err)
-	}
-	return nil
 }
