@@ -14,6 +14,7 @@ import (
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
@@ -247,9 +248,7 @@ func (t *rotation) restored(ctx context.Context) error {
 
 // same compares the data of a path before and after the check.
 func same(path string, before, now map[string]any) error {
-	keys := maps.Clone(before)
-	maps.Copy(keys, now)
-	for key := range keys {
+	for key := range sets.KeySet(before).Union(sets.KeySet(now)) {
 		if was, is := fmt.Sprint(before[key]), fmt.Sprint(now[key]); was != is {
 			return fmt.Errorf("%s has %s %q after the check, previously %q", path, key, is, was)
 		}
@@ -259,12 +258,7 @@ func same(path string, before, now map[string]any) error {
 
 // allSucceeded checks that logins were attempted and none failed.
 func allSucceeded(outcomes []outcome) error {
-	var failed []outcome
-	for _, o := range outcomes {
-		if o.auth == nil {
-			failed = append(failed, o)
-		}
-	}
+	failed := slices.DeleteFunc(slices.Clone(outcomes), func(o outcome) bool { return o.auth != nil })
 	switch {
 	case len(outcomes) == 0:
 		return errors.New("no login was attempted during the rotation")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -171,13 +172,9 @@ func (s *apiOutage) expectLoginsRecover(g Gomega, ended time.Time) {
 
 // during returns the outcomes that started and ended while the API server was unreachable.
 func (s *apiOutage) during(all []outcome) []outcome {
-	var some []outcome
-	for _, o := range all {
-		if o.began.After(s.closed) && o.began.Add(o.took).Before(s.lifting) {
-			some = append(some, o)
-		}
-	}
-	return some
+	return slices.DeleteFunc(slices.Clone(all), func(o outcome) bool {
+		return !o.began.After(s.closed) || !o.began.Add(o.took).Before(s.lifting)
+	})
 }
 
 // failClosedAndServeReads evaluates the tenants' logins and reads.

@@ -123,9 +123,7 @@ func checkClockSkew(entries []journal.Entry, now time.Time) error {
 	}
 	var last time.Time
 	for _, e := range entries {
-		if e.End().After(last) {
-			last = e.End()
-		}
+		last = timeline.Later(last, e.End())
 	}
 	if last.After(now.Add(maxClockSkew)) || last.Before(now.Add(-maxClockSkew-clientTimeout)) {
 		return fmt.Errorf("its last reported operation ended at %s, but the local time is %s: either it has stopped, or its node's clock is wrong", trial.Clock(last), trial.Clock(now))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -174,11 +175,9 @@ func (f *tenantLoad) leaseStates(ctx context.Context, root *api.Client) (states 
 // accounted checks that each lease has an account and each account has a lease. current is the account that the
 // application uses.
 func (s leaseState) accounted(current string, now time.Time) error {
-	var names, old []string
-	found := current == ""
+	names := namesOf(s.accounts)
+	var old []string
 	for _, a := range s.accounts {
-		names = append(names, a.Name)
-		found = found || a.Name == current
 		if a.ValidUntil.Before(now.Add(-lateDrop)) {
 			old = append(old, a.Name+" (valid until "+trial.Clock(a.ValidUntil)+")")
 		}
@@ -192,7 +191,7 @@ func (s leaseState) accounted(current string, now time.Time) error {
 	case len(s.accounts) < len(s.leases):
 		return fmt.Errorf("tenant %s: Vault has %d leases (%s) and PostgreSQL has %d accounts (%s); want no lease whose account is lost",
 			s.tenant, len(s.leases), strings.Join(s.leases, ", "), len(s.accounts), strings.Join(names, ", "))
-	case !found:
+	case current != "" && !slices.Contains(names, current):
 		return fmt.Errorf("tenant %s: account %s, which the application uses, is not among the PostgreSQL accounts (%s)", s.tenant, current, strings.Join(names, ", "))
 	}
 	return nil
@@ -203,9 +202,13 @@ func (s leaseState) emptied() error {
 	if len(s.accounts) == 0 && len(s.leases) == 0 {
 		return nil
 	}
-	var names []string
-	for _, a := range s.accounts {
+	return fmt.Errorf("tenant %s: all leases were revoked, but leases %q and accounts %q remain; want none",
+		s.tenant, s.leases, namesOf(s.accounts))
+}
+
+func namesOf(accounts []workload.Account) (names []string) {
+	for _, a := range accounts {
 		names = append(names, a.Name)
 	}
-	return fmt.Errorf("tenant %s: all leases were revoked, but leases %q and accounts %q remain; want none", s.tenant, s.leases, names)
+	return names
 }

@@ -54,9 +54,9 @@ func TestVaultShutdownTime(t *testing.T) {
 
 func TestTheMomentsOfAFault(t *testing.T) {
 	f := &tenantLoad{r: &conformance.Case{Budget: 8 * time.Second}}
-	res := trial.Result{At: noon, Hit: after(1), Ending: after(15), Undone: after(16), End: after(30), Events: drained, Phases: report.Phases{Elected: report.MS(1500)}}
+	res := trial.Result{At: noon, Hit: after(1), Ending: after(15), Undone: after(16), End: after(30), Events: drained, Phases: report.Phases{Elected: new(1500.0)}}
 	late := res
-	late.Phases.Elected = report.MS(14_000)
+	late.Phases.Elected = new(14_000.0)
 	for name, c := range map[string]struct {
 		kind string
 		res  trial.Result

@@ -76,8 +76,6 @@ var _ = conformance.Assert(ten13, conformance.Chaos, func(ctx ginkgo.SpecContext
 // everyPod returns a Plan.Make function that kills all Vault pods.
 func everyPod(r *conformance.Case) func(context.Context, []target.PodState, target.PodState) (fault.Fault, error) {
 	return func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
-		all := &fault.AllPodsDelete{Env: r.Faults}
-		all.Pods = target.PodNames(states)
-		return all, nil
+		return &fault.AllPodsDelete{Env: r.Faults, Pods: target.PodNames(states)}, nil
 	}
 }

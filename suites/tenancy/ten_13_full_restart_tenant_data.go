@@ -110,9 +110,7 @@ func (h *tenantData) use(ctx context.Context) (tenantSnapshot, error) {
 		return s, fmt.Errorf("tenant %s: renewing the lease on its PostgreSQL account: %w", h.tenant.Name, err)
 	}
 	accounts, err := h.database.Accounts(ctx, h.tenant)
-	for _, a := range accounts {
-		s.accounts = append(s.accounts, a.Name)
-	}
+	s.accounts = namesOf(accounts)
 	return s, err
 }
 
