@@ -162,11 +162,7 @@ func (o *observer) addTenants(r *Result, s subject, needsLogin bool) {
 	reached := r.affected() || len(r.Restarts) > 0
 	for _, t := range s.tenants {
 		before, after := o.before[t.Namespace], o.after[t.Namespace]
-		for _, path := range slices.Sorted(maps.Keys(before.secrets)) {
-			if after.secrets[path] != before.secrets[path] {
-				r.ChangedSecrets = append(r.ChangedSecrets, path)
-			}
-		}
+		r.ChangedSecrets = append(r.ChangedSecrets, changedSecrets(before.secrets, after.secrets)...)
 		if lost := o.lost(t.Namespace); lost != "" {
 			r.lost = append(r.lost, t.Namespace+" no longer had a valid "+lost)
 		}
@@ -182,4 +178,10 @@ func (o *observer) addTenants(r *Result, s subject, needsLogin bool) {
 	} else if needsLogin && !reached && r.missed == "" {
 		r.missed, r.idle = "it maintained no token of the tenant, and none of its calls failed", true
 	}
+}
+
+// changedSecrets returns the paths whose version is no longer the same.
+func changedSecrets(before, after map[string]int) []string {
+	unchanged := func(path string) bool { return after[path] == before[path] }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(before)), unchanged)
 }

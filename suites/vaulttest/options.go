@@ -76,11 +76,10 @@ func (o Options) selection() target.ClusterSelection {
 
 // contextName returns the kubeconfig context of the user's cluster, or "" if no context is selected.
 func (o Options) contextName() string {
-	if o.Context != "" || o.Kubeconfig == "" {
-		return o.Context
+	if !o.selection().IsUserCluster() {
+		return ""
 	}
-	config, _ := o.selection().Loader().RawConfig() // connecting to the cluster reports the error
-	return config.CurrentContext
+	return o.selection().ContextName()
 }
 
 func (o Options) validate() error {

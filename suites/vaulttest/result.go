@@ -103,7 +103,7 @@ func (m *measurement) result(a *application, i measure.Injection) Result {
 	}
 	var slow time.Duration
 	for _, outage := range r.Outages {
-		from := slices.MinFunc([]time.Time{outage.Start, i.Recovered}, time.Time.Compare)
+		from := timeline.Earlier(outage.Start, i.Recovered)
 		overlaps := func(down Outage) bool { return down.Start.Before(outage.End) && down.End.After(outage.Start) }
 		if slices.ContainsFunc(i.Outages, overlaps) {
 			from = outage.Start
@@ -172,7 +172,7 @@ func (r Result) String() string {
 	if failed > 0 {
 		text += fmt.Sprintf("\n  %d of %d calls failed, most often with: %s", failed, r.Calls, usual)
 	}
-	since := func(at time.Time) time.Duration { return at.Sub(r.At).Round(100 * time.Millisecond) }
+	since := func(at time.Time) time.Duration { return elapsed(r.At, at) }
 	text += fmt.Sprintf("\n  the fault lasted %s, and the observation another %s",
 		since(r.At.Add(r.Held)), r.Observed.Round(time.Second))
 	if !r.noApp {

@@ -109,11 +109,7 @@ func (v *Vault) coldStart(t T, take sampler, apps []*App, proxies *proxyFault) m
 		for _, a := range apps {
 			c := recorder.record(a)
 			c.unstable, c.logs = r.unstable, crashLogs(ctx, v.Target.Client, c.samples[len(c.samples)-1].pods)
-			for _, path := range slices.Sorted(maps.Keys(before[a])) {
-				if after[a][path] != before[a][path] {
-					c.changedSecrets = append(c.changedSecrets, path)
-				}
-			}
+			c.changedSecrets = changedSecrets(before[a], after[a])
 			o := a.evaluateColdStart(c)
 			o.result = r
 			outcomes[a] = o
