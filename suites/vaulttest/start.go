@@ -272,17 +272,13 @@ func (v *Vault) discover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	opts := v.faultOptions()
 	if v.opts.Manifests != "" {
 		v.run.Unseal = v.kind.Sandbox.NeedsUnsealing()
-		v.faults, err = measure.InSandbox(ctx, v.kind.Sandbox,
-			measure.Options{Artifacts: v.run.Artifacts, Prometheus: v.run.Prometheus, StopIf: v.run.StopIf})
+		v.faults, err = measure.InSandbox(ctx, v.kind.Sandbox, opts)
 	} else {
-		v.faults, err = measure.Find(ctx, config, measure.Options{
-			Disposable: v.kind != nil || v.run.TestNamespace != "",
-			Namespace:  v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.clients.Power, Image: v.proberImage(),
-			TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv, Yes: v.run.Yes, ContextName: v.opts.contextName(),
-			RestartOnlyPod: v.run.RestartOnlyPod, Accepted: v.run.Accepted, Prometheus: v.run.Prometheus, StopIf: v.run.StopIf,
-		})
+		opts.Image = v.proberImage()
+		v.faults, err = measure.Find(ctx, config, opts)
 	}
 	if err != nil {
 		return err
@@ -294,6 +290,17 @@ func (v *Vault) discover(ctx context.Context) error {
 	v.CA, v.ServerName = v.Target.CA, v.Target.ServerName
 	v.Image = v.Target.ImageIn(pod.Spec)
 	return err
+}
+
+// faultOptions returns the options for the faults of any Vault, in a sandbox or not.
+func (v *Vault) faultOptions() measure.Options {
+	return measure.Options{
+		Namespace: v.run.Namespace, File: v.run.TargetFile, ContextName: v.opts.contextName(),
+		TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv,
+		Disposable: v.kind != nil || v.run.TestNamespace != "", Yes: v.run.Yes, RestartOnlyPod: v.run.RestartOnlyPod,
+		Artifacts: v.run.Artifacts, Power: v.clients.Power,
+		Accepted: v.run.Accepted, Prometheus: v.run.Prometheus, StopIf: v.run.StopIf,
+	}
 }
 
 // proberImage is empty if the cluster has no such image, so that the prober is streamed into Vault's.

@@ -13,6 +13,7 @@ import (
 	appsv1apply "k8s.io/client-go/applyconfigurations/apps/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
@@ -57,6 +58,11 @@ func TestStartRefusesBeforeItCreatesAnything(t *testing.T) {
 		g.Expect(err).To(MatchError(And(ContainSubstring(want), Not(ContainSubstring("\n")))))
 	}
 	g.Expect(os.ReadDir(empty)).To(BeEmpty())
+}
+
+func TestFaultsInASandboxUseTheAcceptedFindings(t *testing.T) {
+	v := &Vault{opts: Options{Manifests: "vault.yaml"}, run: conformance.Options{Accepted: "accepted.yaml"}}
+	NewWithT(t).Expect(v.faultOptions().Accepted).To(Equal("accepted.yaml"))
 }
 
 func TestREADMEShowsTheFirstExample(t *testing.T) {
