@@ -162,7 +162,7 @@ func (m *ManifestResult) compareVersions(r *Result, found *facts, changes []Chan
 		m.Checks = append(m.Checks, unlistedCheck.check(report.Skipped, m.Uncovered))
 		return nil
 	case r.Product == r.ToProduct && to.LessThan(from) && requested:
-		return older(to, &release{from, r.From})
+		return older(to.String(), r.From)
 	case r.Product == r.ToProduct && to.LessThan(from):
 		m.add(downgradeCheck, "the new version is older, and Vault does not support a downgrade", "restore a snapshot that was taken before the upgrade",
 			[]Hit{{"container " + found.container, fmt.Sprintf("its image changes from %s to %s", r.From, r.To), causeOf(r.From, r.To)}})

@@ -79,9 +79,8 @@ func (c Change) remediation() *report.Advice {
 // AdviceFor returns the title and the fix of a built-in change, or nil unless it lies between the two versions.
 func AdviceFor(id, from, to string) *report.Advice {
 	changes, _ := Changes("") // the embedded list is valid
-	versions, err := lines([]string{from, to})
 	at := slices.IndexFunc(changes, func(c Change) bool { return c.ID == id })
-	if at < 0 || err != nil || !changes[at].Concerns(versions[0], versions[1]) {
+	if at < 0 || !changes[at].Between(from, to) {
 		return nil
 	}
 	return changes[at].remediation()

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -22,7 +20,7 @@ const manifestsArea = "manifests"
 func (g *gate) addManifests() bool {
 	r, change := g.report, g.Manifests.Upgrade
 	r.Upgrade.From, r.Upgrade.Changed = change.From, change.Changed
-	if g.Check.To == "" && isVersion(change.To) {
+	if g.Check.To == "" && upgrade.IsVersion(change.To) {
 		g.Check.To, r.Upgrade.To = cmp.Or(change.Image, change.To), change.To
 	}
 	g.addLintFindings()
@@ -49,20 +47,16 @@ func (g *gate) addManifests() bool {
 		g.noResult(checkStep, errors.New("cannot determine whether Vault's version changes: "+
 			"use a version as the tag of its image, or pass --to"))
 		return false
-	case g.Check.To == change.From && (change.To == change.From || !isVersion(change.To)):
+	case g.Check.To == change.From && (change.To == change.From || !upgrade.IsVersion(change.To)):
 		g.notChecked("the running Vault, because Vault stays at version %s; "+
 			"to test another image of that version, pass it as --to", change.From)
 		return false
-	case isVersion(change.To) && change.To != change.From && change.To != g.Check.To && !upgrade.NamesImage(g.Check.To):
+	case upgrade.IsVersion(change.To) && change.To != change.From && change.To != g.Check.To &&
+		!upgrade.NamesImage(g.Check.To):
 		g.notChecked("version %s of the new manifests on the running Vault, because --to selects %s", change.To, g.Check.To)
 	}
 	g.notChecked("the new manifests with your data: the check and the rehearsal use the deployed configuration with the new image")
 	return true
-}
-
-func isVersion(tag string) bool {
-	_, err := version.ParseGeneric(tag)
-	return err == nil
 }
 
 func introduced(f lint.Finding) bool { return f.Introduced != nil && *f.Introduced }

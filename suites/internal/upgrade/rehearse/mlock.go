@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
@@ -66,18 +65,10 @@ func (m mlock) evaluate(from, to, limits string) ([]Hit, []Unread) {
 	if !m.enabled {
 		return nil, nil
 	}
-	introduces := func(change upgrade.Change) bool {
-		current, err := version.ParseGeneric(from)
-		if err != nil {
-			return false
-		}
-		next, err := version.ParseGeneric(to)
-		return err == nil && change.Concerns(current, next)
-	}
 	const part, fix = "memory locking", "Set disable_mlock = true in Vault's configuration, and disable swap on the nodes"
-	fails := introduces(capabilityRemoved) && !unlimitedMemlock.MatchString(limits)
+	fails := capabilityRemoved.Between(from, to) && !unlimitedMemlock.MatchString(limits)
 	switch {
-	case !m.explicit && introduces(mlockRequired):
+	case !m.explicit && mlockRequired.Between(from, to):
 		return []Hit{{Where: part, What: "Vault " + to + " does not start with Raft storage unless disable_mlock is set. " + fix}}, nil
 	case fails && !m.privileged:
 		return []Hit{{Where: part, What: "mlock is enabled, the node limits locked memory, and the image of Vault " + to +

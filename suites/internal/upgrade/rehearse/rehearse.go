@@ -122,7 +122,7 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 	}
 	defer o.wipe()
 	if !upgrade.NamesImage(opts.To) { // the version of an image is checked when the copy runs
-		if err := notOlder(o.version, opts.To); err != nil {
+		if err := upgrade.NotOlder(o.version, opts.To); err != nil {
 			return nil, err
 		}
 	}
@@ -305,7 +305,7 @@ func (r *rehearsal) fill(ctx context.Context, c *copies, vault *raftCopy, trial 
 		if p == forRollback {
 			return requireSameVersion(r.original.version, trial)
 		}
-		return notOlder(r.original.version, trial.Version)
+		return upgrade.NotOlder(r.original.version, trial.Version)
 	}); err != nil {
 		return err
 	}

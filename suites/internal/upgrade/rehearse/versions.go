@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -18,18 +17,6 @@ func images(template, running corev1.PodSpec, container string, opts Options) (p
 	}
 	next, err = upgrade.ImageFor(upgrade.ImageIn(template, container), opts.To)
 	return upgrade.ImageIn(running, container), kube.InRegistry(opts.Registry, next), err
-}
-
-// notOlder rejects a downgrade, because Vault does not support the data of a newer version.
-func notOlder(from, to string) error {
-	present, err := version.ParseGeneric(from)
-	if err != nil {
-		return nil // a custom build
-	}
-	if next, err := version.ParseGeneric(to); err == nil && next.LessThan(present) {
-		return fmt.Errorf("%s is older than this Vault (%s): to roll back, restore a snapshot taken before the upgrade", to, from)
-	}
-	return nil
 }
 
 // requireSameVersion rejects a rollback to a version other than the current one. The image tag may have moved since

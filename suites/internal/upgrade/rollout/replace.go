@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -90,9 +89,7 @@ func Replace(ctx context.Context, v *measure.Vault, r *Result, apply func(contex
 
 func (r *Result) judgeVersions(from, to string) {
 	r.From, r.To = from, to
-	before, errBefore := version.ParseGeneric(from)
-	after, errAfter := version.ParseGeneric(to)
-	if errBefore == nil && errAfter == nil && after.LessThan(before) {
+	if upgrade.IsOlder(to, from) {
 		r.Object(upgrade.No, fmt.Sprintf("%s is older than %s, and Vault does not support downgrades: "+
 			"to roll back, restore a snapshot taken before the upgrade", to, from))
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -41,13 +40,9 @@ func (r *Result) judgeTemplate(ctx context.Context, t *target.Target, upgraded s
 		return
 	}
 	image := upgrade.ImageIn(template.Spec, t.Container)
-	if image == upgraded {
+	tagged := versionOf(image)
+	if image == upgraded || tagged != "" && upgrade.IsVersion(r.To) && !upgrade.IsOlder(tagged, r.To) {
 		return
-	}
-	if tagged, err := version.ParseGeneric(versionOf(image)); err == nil {
-		if to, err := version.ParseGeneric(r.To); err == nil && tagged.AtLeast(to) {
-			return
-		}
 	}
 	r.Object(upgrade.No, fmt.Sprintf("the pods run %s, but StatefulSet %s has image %s, so a restarted pod "+
 		"would run that image on the new version's data: set %s in the tool that deploys Vault now",

@@ -31,7 +31,7 @@ func Watch(ctx context.Context, v *measure.Vault, opts WatchOptions) (*Result, e
 	if upgrade.NamesImage(to) {
 		to = versionOf(to)
 	}
-	if !sameRelease(to, to) {
+	if !upgrade.IsVersion(to) {
 		return nil, fmt.Errorf("--to %s does not specify a Vault version, which is needed to recognize upgraded pods: use a version such as 2.0.4", opts.To)
 	}
 	traits, err := v.Traits(ctx)
