@@ -116,7 +116,7 @@ func imageOf(states []target.PodState, version, container string) string {
 	if at < 0 {
 		return ""
 	}
-	return ImageIn(states[at].Pod.Spec, container)
+	return kube.Container(states[at].Pod.Spec, container).Image
 }
 
 // try runs a test pod on an image. If witness is true, it also verifies network isolation.

@@ -81,7 +81,7 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 		slog.Warn("cannot delete resources left by earlier rehearsals", "why", upgrade.Why(err))
 	}
 	p := &rehearsalNamespace{t: t, name: NamePrefix + strings.ToLower(rand.Text()[:8]), until: until, seal: o.seal, unprobed: map[string]string{}}
-	p.image, p.ipcLock = upgrade.ImageIn(o.pod.Spec, t.Container), addsIPCLock(template, t.Container)
+	p.image, p.ipcLock = t.ImageIn(o.pod.Spec), addsIPCLock(template, t.Container)
 	pull, level := upgrade.PullSecrets(template, []corev1.Pod{o.pod}), "restricted"
 	if p.ipcLock {
 		level = "privileged" // the only level that admits IPC_LOCK; the pods are otherwise restricted

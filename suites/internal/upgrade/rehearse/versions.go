@@ -12,11 +12,12 @@ import (
 // images returns the running image and the target image. The template may already have the target, after an
 // interrupted upgrade or because `helm upgrade` replaces no pods with HashiCorp's chart.
 func images(template, running corev1.PodSpec, container string, opts Options) (present, next string, err error) {
+	present = kube.Container(running, container).Image
 	if opts.To == "" {
-		return upgrade.ImageIn(running, container), "", nil
+		return present, "", nil
 	}
-	next, err = upgrade.ImageFor(upgrade.ImageIn(template, container), opts.To)
-	return upgrade.ImageIn(running, container), kube.InRegistry(opts.Registry, next), err
+	next, err = upgrade.ImageFor(kube.Container(template, container).Image, opts.To)
+	return present, kube.InRegistry(opts.Registry, next), err
 }
 
 // requireSameVersion rejects a rollback to a version other than the current one. The image tag may have moved since

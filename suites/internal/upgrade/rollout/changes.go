@@ -14,8 +14,8 @@ import (
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // versionLabel is the label in which Vault's service registration publishes the version.
@@ -74,7 +74,7 @@ func (r *recorder) note(at time.Time, pod *corev1.Pod, gone bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := Change{
-		Pod: pod.Name, Version: cmp.Or(pod.Labels[versionLabel], versionOf(upgrade.ImageIn(pod.Spec, r.container))),
+		Pod: pod.Name, Version: cmp.Or(pod.Labels[versionLabel], versionOf(kube.Container(pod.Spec, r.container).Image)),
 		Active: r.label != "" && pod.Labels[r.label] == "true", Ending: gone || pod.DeletionTimestamp != nil,
 	}
 	if last := r.last[pod.Name]; last == c || last.Ending && c.Ending {

@@ -64,8 +64,9 @@ func (s *set) negotiate(opts *Options) (overridden string, err error) {
 func editedInCluster(live *appsv1.StatefulSet, container string) bool {
 	// A client-side apply of the same value does not take over the field.
 	var applied appsv1.StatefulSet
+	image := kube.Container(live.Spec.Template.Spec, container).Image
 	if json.Unmarshal([]byte(live.Annotations[corev1.LastAppliedConfigAnnotation]), &applied) == nil &&
-		upgrade.ImageIn(applied.Spec.Template.Spec, container) == upgrade.ImageIn(live.Spec.Template.Spec, container) {
+		kube.Container(applied.Spec.Template.Spec, container).Image == image {
 		return false
 	}
 	item := fmt.Sprintf(`k:{"name":%q}`, container)

@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // revisions caches the template image of each StatefulSet revision.
@@ -21,7 +20,7 @@ type revisions map[string]string
 // imageOf returns the image in the pod's StatefulSet revision. The pod's own image may differ, because admission can
 // add a digest or a mirror. It is the fallback if the revision cannot be read.
 func (r revisions) imageOf(ctx context.Context, t *target.Target, pod *corev1.Pod) (string, error) {
-	own, name := upgrade.ImageIn(pod.Spec, t.Container), pod.Labels[appsv1.ControllerRevisionHashLabelKey]
+	own, name := t.ImageIn(pod.Spec), pod.Labels[appsv1.ControllerRevisionHashLabelKey]
 	if image, known := r[name]; known || name == "" {
 		return cmp.Or(image, own), nil
 	}
@@ -36,6 +35,6 @@ func (r revisions) imageOf(ctx context.Context, t *target.Target, pod *corev1.Po
 	if err := json.Unmarshal(revision.Data.Raw, &of); err != nil {
 		return "", fmt.Errorf("revision %s/%s is not a valid StatefulSet revision: %w", t.Namespace, name, err)
 	}
-	r[name] = upgrade.ImageIn(of.Spec.Template.Spec, t.Container)
+	r[name] = t.ImageIn(of.Spec.Template.Spec)
 	return cmp.Or(r[name], own), nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // snapshotAnnotation is the annotation with the path of the snapshot from before the upgrade.
@@ -59,7 +58,7 @@ func readSet(ctx context.Context, t *target.Target, owners dynamic.Interface) (*
 		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
 	s := &set{
-		t: t, strategy: live.Spec.UpdateStrategy, image: upgrade.ImageIn(live.Spec.Template.Spec, t.Container), snapshot: live.Annotations[snapshotAnnotation],
+		t: t, strategy: live.Spec.UpdateStrategy, image: t.ImageIn(live.Spec.Template.Spec), snapshot: live.Annotations[snapshotAnnotation],
 		uid: live.UID, startedOn: types.UID(live.Annotations[uidAnnotation]),
 		owner: findOwner(ctx, owners, live), edited: editedInCluster(live, t.Container),
 	}
@@ -109,7 +108,7 @@ func (s *set) hold(ctx context.Context, image string, dryRun ...string) error {
 		},
 	}, dryRun...)
 	if err == nil {
-		s.next = cmp.Or(upgrade.ImageIn(changed.Spec.Template.Spec, s.t.Container), image)
+		s.next = cmp.Or(s.t.ImageIn(changed.Spec.Template.Spec), image)
 	}
 	return err
 }

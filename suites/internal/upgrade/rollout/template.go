@@ -23,7 +23,7 @@ func (s *set) verify(ctx context.Context) error {
 	if live.UID != s.uid {
 		return fmt.Errorf("%w: it was deleted and recreated", errReverted)
 	}
-	if image := upgrade.ImageIn(live.Spec.Template.Spec, s.t.Container); image != s.next {
+	if image := s.t.ImageIn(live.Spec.Template.Spec); image != s.next {
 		return fmt.Errorf("%w: its image is %s instead of %s", errReverted, image, s.next)
 	}
 	if strategy := live.Spec.UpdateStrategy.Type; strategy != appsv1.OnDeleteStatefulSetStrategyType {
@@ -39,7 +39,7 @@ func (r *Result) judgeTemplate(ctx context.Context, t *target.Target, upgraded s
 		r.Object(upgrade.Unsure, "cannot determine which image a restarted pod gets: "+upgrade.Why(err))
 		return
 	}
-	image := upgrade.ImageIn(template.Spec, t.Container)
+	image := t.ImageIn(template.Spec)
 	tagged := versionOf(image)
 	if image == upgraded || tagged != "" && upgrade.IsVersion(r.To) && !upgrade.IsOlder(tagged, r.To) {
 		return
