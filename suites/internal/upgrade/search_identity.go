@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 // wildcard is a name or a metadata value that contains + or *.
@@ -32,13 +34,13 @@ func (f *facts) readNames(ctx context.Context, client *api.Client) error {
 			continue
 		}
 		// The list has all names. Metadata takes one request for each entry.
-		entries, _ := list.Data["key_info"].(map[string]any)
+		entries := walk.Fields(list.Data).Object("key_info")
 		if len(entries) > maxEntities {
 			f.metadataSkipped = fmt.Errorf("%w: %d under identity/%s", errTooMany, len(entries), kind)
 		}
 		for _, id := range slices.Sorted(maps.Keys(entries)) {
 			path := base + "/" + id
-			data, _ := entries[id].(map[string]any)
+			data := entries.Object(id)
 			if len(entries) <= maxEntities {
 				full, err := client.Logical().ReadWithContext(ctx, path)
 				if err != nil {
@@ -66,15 +68,13 @@ func (f *facts) noteIdentity(kind, id, path string, data map[string]any) {
 		return
 	}
 	f.noteWildcards("identity.entity", kind, path, data)
-	aliases, _ := data["aliases"].([]any)
-	for _, one := range aliases {
-		alias, _ := one.(map[string]any)
+	for _, alias := range kube.Items(data, "aliases") {
 		f.noteWildcards(fmt.Sprint("identity.entity.aliases.", alias["mount_accessor"]), "alias", path, alias)
 	}
 }
 
-func (f *facts) noteWildcards(prefix, kind, owner string, data map[string]any) {
-	name, _ := data["name"].(string)
+func (f *facts) noteWildcards(prefix, kind, owner string, data walk.Fields) {
+	name := data.Text("name")
 	note := func(field string, value any) {
 		if text, _ := value.(string); strings.ContainsAny(text, "+*") {
 			f.wildcards = append(f.wildcards, wildcard{prefix + "." + field, owner, fmt.Sprintf("%s %q", kind, name)})
@@ -82,8 +82,7 @@ func (f *facts) noteWildcards(prefix, kind, owner string, data map[string]any) {
 	}
 	note("name", data["name"])
 	for _, field := range []string{"metadata", "custom_metadata"} {
-		metadata, _ := data[field].(map[string]any)
-		for key, value := range metadata {
+		for key, value := range data.Object(field) {
 			note(field+"."+key, value)
 		}
 	}
