@@ -180,11 +180,7 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 		}
 	}
 	o.dataSize = r.dataSize(ctx, t)
-	tryAll := r.tryLive
-	if r.backup != nil {
-		tryAll = r.tryBackup
-	}
-	if err := tryAll(ctx, present, image); err != nil {
+	if err := r.tryVersions(ctx, present, image); err != nil {
 		return nil, err
 	}
 	r.result.To = r.result.New.Version
@@ -204,36 +200,24 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 	return r.result.finish(), nil
 }
 
-// tryLive compares both versions with the running Vault. The current version comes first, because the new one has to
-// decrypt and verify its output.
-func (r *rehearsal) tryLive(ctx context.Context, present, next string) (err error) {
-	r.result.Back, err = r.try(ctx, forRollback, present)
-	if err != nil {
-		return err
-	}
-	if why := r.result.Back.Untried; why != "" {
-		r.result.New = Trial{Image: next, Untried: "skipped because the copy on the current version was not tested: " + why}
-		return nil
-	}
-	r.result.New, err = r.try(ctx, forUpgrade, next)
-	if err != nil {
-		return err
-	}
-	r.result.applyControl()
-	return nil
-}
-
-// tryBackup restores the backup on the current version. That is the drill, and the reference for the new version.
-func (r *rehearsal) tryBackup(ctx context.Context, present, next string) (err error) {
+// tryVersions tests a copy on each version. The current version comes first, because the new one has to decrypt and
+// verify its output. With a backup, that copy is the drill, and the reference for the new version.
+func (r *rehearsal) tryVersions(ctx context.Context, present, next string) (err error) {
 	r.result.Back, err = r.try(ctx, forRollback, present)
 	if err != nil || r.result.Drill {
 		return err
 	}
-	if r.backup.has == nil || r.result.Back.Untried != "" {
+	switch why := r.result.Back.Untried; {
+	case r.backup != nil && (r.backup.has == nil || why != ""):
 		r.result.New = Trial{Image: next, Untried: "skipped because the snapshot was not verified on the current version"}
-		return nil
+	case why != "":
+		r.result.New = Trial{Image: next, Untried: "skipped because the copy on the current version was not tested: " + why}
+	default:
+		r.result.New, err = r.try(ctx, forUpgrade, next)
+		if err == nil && r.backup == nil {
+			r.result.applyControl()
+		}
 	}
-	r.result.New, err = r.try(ctx, forUpgrade, next)
 	return err
 }
 
