@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -309,11 +308,10 @@ func (r *rehearsal) fill(ctx context.Context, c *copies, vault *raftCopy, trial 
 	if err := r.takeSnapshot(ctx); err != nil {
 		return err
 	}
-	if err := checkMemory(c.pods, r.past.snapshot.size, func(pod *corev1.Pod) (string, error) { return c.output(ctx, pod, "cat", "/proc/meminfo") }); err != nil {
-		return err
-	}
-	if err := checkDisk(ctx, c.pods, r.past.snapshot.size, c.output); err != nil {
-		return err
+	for _, resource := range []nodeResource{nodeMemory, nodeDisk} {
+		if err := resource.check(ctx, c.pods, r.past.snapshot.size, c.output); err != nil {
+			return err
+		}
 	}
 	return c.whileIsolated(ctx, func(ctx context.Context) error { return r.exercise(ctx, vault, trial, ready.Sub(begin), p) })
 }

@@ -40,7 +40,7 @@ func TestARestoreMustNotCauseDiskPressure(t *testing.T) {
 			g.Expect(args).To(ContainElement("/vault/data"))
 			return c.df, nil
 		}
-		err := checkDisk(t.Context(), slices.Repeat([]corev1.Pod{pod}, c.pods), 1<<30, run)
+		err := nodeDisk.check(t.Context(), slices.Repeat([]corev1.Pod{pod}, c.pods), 1<<30, run)
 		if c.fits {
 			g.Expect(err).NotTo(HaveOccurred(), name)
 		} else {

@@ -17,6 +17,13 @@ import (
 )
 
 const (
+	// nodeReserve stays free on each node. It exceeds the eviction thresholds of the kubelet and of managed clusters.
+	nodeReserve = 768 << 20
+	// baseGrowth is the memory that an empty Vault additionally uses after it is unsealed.
+	baseGrowth = 128 << 20
+	// restoreFactor is the peak memory of a restore as a multiple of the snapshot's size.
+	restoreFactor = 3
+
 	// diskFactor estimates the peak disk use of a restore as a multiple of the data's size. Vault unpacks the snapshot
 	// into a temporary file, and then writes a database whose pages are partly empty.
 	diskFactor = 5
@@ -91,28 +98,65 @@ func nodeDiskPath(spec corev1.PodSpec) string {
 // podCommand runs a command in a pod and returns its output.
 type podCommand func(ctx context.Context, pod *corev1.Pod, args ...string) (string, error)
 
-// checkDisk refuses a restore that could put a node under disk pressure.
-func checkDisk(ctx context.Context, pods []corev1.Pod, snapshot int64, run podCommand) error {
-	onNode := countByNode(pods)
+// nodeResource is a resource that a restore uses on the nodes of a copy.
+type nodeResource struct {
+	name    string
+	command func(corev1.PodSpec) []string
+	// parse reads the command's output. reserve is how many of the available bytes must stay free.
+	parse func(output string) (available, reserve int64, err error)
+	// A pod uses base bytes, and factor times the snapshot's size.
+	base, factor int64
+}
+
+var (
+	// Requests cannot protect the memory of a node: a Vault without requests is invisible to the scheduler, and is
+	// evicted or killed before its copy.
+	nodeMemory = nodeResource{
+		name: "memory", parse: parseMeminfo, base: baseGrowth, factor: restoreFactor,
+		command: func(corev1.PodSpec) []string { return []string{"cat", "/proc/meminfo"} },
+	}
+	nodeDisk = nodeResource{
+		name: "disk space", parse: parseDF, factor: diskFactor,
+		command: func(spec corev1.PodSpec) []string { return []string{"df", "-Pk", nodeDiskPath(spec)} },
+	}
+)
+
+// check refuses a restore that could exhaust the resource on a node.
+func (r nodeResource) check(ctx context.Context, pods []corev1.Pod, snapshot int64, run podCommand) error {
+	onNode := map[string]int64{}
+	for _, pod := range pods {
+		onNode[pod.Spec.NodeName]++
+	}
 	for i, pod := range pods {
-		text, err := run(ctx, &pods[i], "df", "-Pk", nodeDiskPath(pod.Spec))
+		output, err := run(ctx, &pods[i], r.command(pod.Spec)...)
 		if err != nil {
 			return err
 		}
 		node := pod.Spec.NodeName
-		capacity, available, err := diskSpace(text)
+		available, reserve, err := r.parse(output)
 		if err != nil {
-			return fmt.Errorf("%w: reading the free disk space of node %s: %w", ErrCluster, node, err)
+			return fmt.Errorf("%w: reading the free %s of node %s: %w", ErrCluster, r.name, node, err)
 		}
-		required := evictionThreshold(capacity, available) + onNode[node]*diskFactor*snapshot
-		if available < required {
-			return fmt.Errorf("%w: node %s has %s of free disk space, but restoring a snapshot of %s into %d of the copy's "+
-				"pods there requires %s. Nothing was restored, because the node could evict Vault: free up disk space, "+
+		if required := reserve + onNode[node]*(r.base+r.factor*snapshot); available < required {
+			return fmt.Errorf("%w: node %s has %s of free %s, but restoring a snapshot of %s into %d of the copy's "+
+				"pods there requires %s. Nothing was restored, because the node could evict Vault: free up %[4]s, "+
 				"or add a node that Vault's pods may run on",
-				ErrCluster, node, bounded.Size(available), bounded.Size(snapshot), onNode[node], bounded.Size(required))
+				ErrCluster, node, bounded.Size(available), r.name,
+				bounded.Size(snapshot), onNode[node], bounded.Size(required))
 		}
 	}
 	return nil
+}
+
+var memAvailable = regexp.MustCompile(`(?m)^MemAvailable:\s+(\d+) kB$`)
+
+func parseMeminfo(meminfo string) (available, reserve int64, err error) {
+	found := memAvailable.FindStringSubmatch(meminfo)
+	if found == nil {
+		return 0, 0, errors.New("/proc/meminfo has no MemAvailable")
+	}
+	kibibytes, err := strconv.ParseInt(found[1], 10, 64)
+	return kibibytes << 10, nodeReserve, err
 }
 
 // evictionThreshold returns the next of the kubelet's default thresholds, those for imagefs and nodefs. A node that
@@ -128,12 +172,12 @@ func evictionThreshold(capacity, available int64) int64 {
 
 var dfColumns = regexp.MustCompile(`\s(\d+)\s+\d+\s+(\d+)\s+\d+%`)
 
-func diskSpace(df string) (capacity, available int64, err error) {
+func parseDF(df string) (available, reserve int64, err error) {
 	found := dfColumns.FindStringSubmatch(df)
 	if found == nil {
 		return 0, 0, errors.New("df reported no file system")
 	}
 	capacity, capacityErr := strconv.ParseInt(found[1], 10, 64)
 	available, availableErr := strconv.ParseInt(found[2], 10, 64)
-	return capacity << 10, available << 10, errors.Join(capacityErr, availableErr)
+	return available << 10, evictionThreshold(capacity<<10, available<<10), errors.Join(capacityErr, availableErr)
 }
