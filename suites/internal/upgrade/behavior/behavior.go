@@ -117,7 +117,7 @@ type recordedProbe struct {
 // Record selects requests and sends them to the copy on the current version. It spends about limit on each of tokens,
 // entities, policies, secrets engines and auth methods. What the client's token may not do is omitted.
 func Record(ctx context.Context, client *api.Client, standIns StandIns, limit time.Duration) (*Baseline, error) {
-	r := &recorder{session: newSession(ctx, client, standIns), coverage: map[string]*coverage{}}
+	r := &recorder{session: newSession(ctx, client, standIns), coverage: map[string]coverage{}}
 	r.recording, r.checklist = true, checklist{map[string]string{}, map[string]string{}}
 	policies := r.ownPolicies()
 	access, err := newAccessRecorder(r)

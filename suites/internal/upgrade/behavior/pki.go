@@ -16,6 +16,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	certutil "k8s.io/client-go/util/cert"
 )
 
 type pkiRole struct {
@@ -201,14 +203,11 @@ func encodePEM(kind string, der []byte) string {
 
 // certificateDetails returns nil unless the text is a certificate.
 func certificateDetails(text string) map[string]string {
-	block, _ := pem.Decode([]byte(text))
-	if block == nil {
-		return nil
-	}
-	c, err := x509.ParseCertificate(block.Bytes)
+	chain, err := certutil.ParseCertsPEM([]byte(text))
 	if err != nil {
 		return nil
 	}
+	c := chain[0]
 	return map[string]string{
 		"subject": c.Subject.String(), "issuer": c.Issuer.String(), "DNS names": fmt.Sprint(distinct(c.DNSNames)),
 		"key usage": fmt.Sprint(c.KeyUsage), "extended key usage": fmt.Sprint(slices.Sorted(slices.Values(c.ExtKeyUsage))),

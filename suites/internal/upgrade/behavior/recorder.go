@@ -22,7 +22,7 @@ type recorder struct {
 	omitted  []Omission
 	failed   groups // of the requests that read the contents
 	replaced groups // of the parts of roles that a probe replaces
-	coverage map[string]*coverage
+	coverage map[string]coverage
 
 	checklist checklist
 	// scope is what new probes test.
@@ -77,11 +77,8 @@ func (r *recorder) readable(object string, got response) bool {
 }
 
 func (r *recorder) cover(noun string, sampled, found int) {
-	if r.coverage[noun] == nil {
-		r.coverage[noun] = &coverage{}
-	}
-	r.coverage[noun].sampled += sampled
-	r.coverage[noun].found += found
+	c := r.coverage[noun]
+	r.coverage[noun] = coverage{c.sampled + sampled, c.found + found}
 }
 
 func (r *recorder) omissions() []Omission {

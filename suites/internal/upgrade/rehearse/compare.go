@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -14,9 +15,8 @@ import (
 // or may not be in a snapshot taken in the meantime.
 func stableEntries(before, after *inventory) *inventory {
 	both := &inventory{has: map[part]map[string]string{}, unread: map[part]error{}, denied: before.denied}
-	for _, reading := range []*inventory{before, after} {
-		maps.Copy(both.unread, reading.unread)
-	}
+	maps.Copy(both.unread, before.unread)
+	maps.Copy(both.unread, after.unread)
 	for p, had := range before.has {
 		if both.unread[p] != nil {
 			continue
@@ -119,10 +119,9 @@ func describeDifferences(all []difference) []Hit {
 			hits = append(hits, Hit{Where: d.part.label(), What: d.what})
 		case slices.Contains(anonymous, d.part):
 			missing[d.part]++
-		case d.what == "":
-			hits = append(hits, Hit{Where: fmt.Sprintf("%s: %q", d.part.label(), d.name), What: "missing from the copy"})
 		default:
-			hits = append(hits, Hit{Where: fmt.Sprintf("%s: %q", d.part.label(), d.name), What: d.what})
+			what := cmp.Or(d.what, "missing from the copy")
+			hits = append(hits, Hit{Where: fmt.Sprintf("%s: %q", d.part.label(), d.name), What: what})
 		}
 	}
 	for _, p := range anonymous {

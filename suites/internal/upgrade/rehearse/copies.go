@@ -107,7 +107,7 @@ func schedule(spec *corev1.PodSpec, original corev1.Pod) {
 	// Three copies of the data on one node could exhaust its disk or memory.
 	spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{
 		MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
-		LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{roleLabel: roleCopy}},
+		LabelSelector: copyPods.DeepCopy(),
 	}}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/cloudlogin"
 )
@@ -160,7 +161,7 @@ func (from sealSource) read(kind string) (*seal, error) {
 func stanzaOf(config map[string]string, kind string) (map[string]string, error) {
 	var parsed vaulthcl.Config
 	for _, name := range slices.Sorted(maps.Keys(config)) {
-		if extension := path.Ext(name); extension != ".hcl" && extension != ".json" || !strings.Contains(config[name], kind) {
+		if !podspec.HasConfigExtension(name) || !strings.Contains(config[name], kind) {
 			continue
 		}
 		root, err := vaulthcl.Parse(vaulthcl.File{Name: name}, config[name])

@@ -174,9 +174,7 @@ func (u *running) recreateCommands(pods []string) []string {
 func (u *running) strategyCommand() string {
 	unpinned := *u.set
 	unpinned.uid = "" // the command verifies the UID itself, and lets the operator accept a recreated StatefulSet
-	change, err := json.Marshal(unpinned.released())
-	if err != nil {
-		return "# " + upgrade.Why(err)
-	}
+
+	change, _ := json.Marshal(unpinned.released()) // strings and Kubernetes types always encode
 	return u.back.Kubectl("patch statefulset %s -p '%s'", u.vault.StatefulSet, change)
 }

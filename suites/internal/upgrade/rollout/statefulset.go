@@ -92,10 +92,7 @@ func (s *set) hold(ctx context.Context, image string, dryRun ...string) error {
 	if s.readOnly {
 		return nil
 	}
-	note, err := json.Marshal(s.strategy)
-	if err != nil {
-		return fmt.Errorf("encoding the update strategy: %w", err)
-	}
+	note, _ := json.Marshal(s.strategy) // a Kubernetes type always encodes
 	notes := map[string]any{target.UpgradeNote: string(note), snapshotAnnotation: nil, uidAnnotation: s.uid}
 	if s.snapshot != "" {
 		notes[snapshotAnnotation] = s.snapshot
@@ -157,10 +154,7 @@ func (s *set) released() map[string]any {
 }
 
 func (s *set) patch(ctx context.Context, change map[string]any, dryRun ...string) (*appsv1.StatefulSet, error) {
-	content, err := json.Marshal(change)
-	if err != nil {
-		return nil, fmt.Errorf("encoding a patch for StatefulSet %s: %w", s.t.StatefulSet, err)
-	}
+	content, _ := json.Marshal(change) // strings and Kubernetes types always encode
 	changed, err := s.t.Client.AppsV1().StatefulSets(s.t.Namespace).Patch(ctx, s.t.StatefulSet, types.StrategicMergePatchType, content,
 		metav1.PatchOptions{FieldManager: kube.FieldManager, DryRun: dryRun})
 	if err != nil {

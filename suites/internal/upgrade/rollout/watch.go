@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -100,15 +101,14 @@ func await(ctx context.Context, l *live, to string, opts WatchOptions, labels *r
 		}
 		printedCount = len(changes)
 		members, err := l.members(ctx)
-		if err == nil {
-			if err = older(members, to); err == nil {
-				err = checker.missing(ctx, members, member{}, new(uint64))
-			}
+		if err := cmp.Or(err, older(members, to)); err != nil {
+			return err
 		}
-		if err == nil {
-			image = members[0].image
+		if err := checker.missing(ctx, members, member{}, new(uint64)); err != nil {
+			return err
 		}
-		return err
+		image = members[0].image
+		return nil
 	})
 	return image, err
 }
