@@ -34,50 +34,30 @@ var (
 )
 
 // observed returns the conditions in the part of the timeline during which the probe ran.
-func observed(events []timeline.Event) []condition {
+func observed(events []timeline.Event) (found []condition) {
 	events = probed(events)
-	conditionRules := []conditionRule{{
-		what: "no pod was active", alerts: noActiveAlerts, kind: timeline.Leader,
-		certain:  func(s map[string]string) bool { return count(s, "active") == 0 && count(s, "unreachable") == 0 },
-		possible: func(s map[string]string) bool { return count(s, "active") == 0 },
-	}, {
-		what: "two pods were active", alerts: twoActive, kind: timeline.Leader,
-		certain:  func(s map[string]string) bool { return count(s, "active") > 1 },
-		possible: func(s map[string]string) bool { return count(s, "active")+count(s, "unreachable") > 1 },
-	}}
-	for _, pod := range timeline.Subjects(events, timeline.Seal) {
-		conditionRules = append(conditionRules, conditionRule{
-			what: "pod " + pod + " was sealed", alerts: sealAlerts, pod: pod, kind: timeline.Seal,
-			certain:  func(s map[string]string) bool { return s[pod] == "sealed" },
-			possible: func(s map[string]string) bool { return s[pod] != "" && s[pod] != "unsealed" },
-		})
-	}
-	var found []condition
-	for _, m := range conditionRules {
-		found = append(found, m.seen(events)...)
-	}
-	return found
-}
-
-// conditionRule detects a condition from the states of all subjects of one event kind.
-type conditionRule struct {
-	what, pod string
-	alerts    []string
-	kind      timeline.Kind
-	// certain reports whether the condition holds, and possible whether it may hold.
-	certain, possible func(map[string]string) bool
-}
-
-// seen returns the periods in which the condition held or may have held.
-func (m conditionRule) seen(events []timeline.Event) []condition {
-	var found []condition
-	add := func(holds func(map[string]string) bool, uncertain bool) {
-		for _, s := range spans(events, m.kind, holds) {
-			found = append(found, condition{what: m.what, span: s, alerts: m.alerts, pod: m.pod, uncertain: uncertain})
+	// add records the periods in which a condition held, and then those in which it may have held.
+	add := func(c condition, kind timeline.Kind, certain, possible func(states map[string]string) bool) {
+		for _, s := range spans(events, kind, certain) {
+			c.span = s
+			found = append(found, c)
+		}
+		for _, s := range spans(events, kind, possible) {
+			c.span, c.uncertain = s, true
+			found = append(found, c)
 		}
 	}
-	add(m.certain, false)
-	add(m.possible, true)
+	add(condition{what: "no pod was active", alerts: noActiveAlerts}, timeline.Leader,
+		func(s map[string]string) bool { return count(s, "active") == 0 && count(s, "unreachable") == 0 },
+		func(s map[string]string) bool { return count(s, "active") == 0 })
+	add(condition{what: "two pods were active", alerts: twoActive}, timeline.Leader,
+		func(s map[string]string) bool { return count(s, "active") > 1 },
+		func(s map[string]string) bool { return count(s, "active")+count(s, "unreachable") > 1 })
+	for _, pod := range timeline.Subjects(events, timeline.Seal) {
+		add(condition{what: "pod " + pod + " was sealed", alerts: sealAlerts, pod: pod}, timeline.Seal,
+			func(s map[string]string) bool { return s[pod] == "sealed" },
+			func(s map[string]string) bool { return s[pod] != "" && s[pod] != "unsealed" })
+	}
 	return found
 }
 
