@@ -13,11 +13,13 @@ const (
 type lineWriter struct {
 	inspect func(line []byte)
 	rest    []byte // incomplete line
+	total   int64  // the number of bytes written
 }
 
 // Write implements io.Writer.
 func (w *lineWriter) Write(p []byte) (int, error) {
 	written := len(p)
+	w.total += int64(written)
 	for {
 		head, tail, ended := bytes.Cut(p, []byte("\n"))
 		if ended && len(w.rest) == 0 {

@@ -75,7 +75,8 @@ func scanWith(search func(io.Reader) ([]leak.Match, error), name string, stream 
 			look(line)
 		}
 	}}
-	found, err := search(io.TeeReader(stream, io.MultiWriter(lines, (*byteCount)(&s.bytes))))
+	found, err := search(io.TeeReader(stream, lines))
+	s.bytes = lines.total
 	for _, f := range found {
 		if f.Needle == "" {
 			s.unread = append(s.unread, f)
@@ -102,15 +103,6 @@ func checkFullyScanned(all []scanned) error {
 		return fmt.Errorf("no secrets were found, but some content could not be scanned: %s; inspect it manually", strings.Join(parts, "; "))
 	}
 	return nil
-}
-
-// byteCount counts the bytes written to it.
-type byteCount int64
-
-// Write implements io.Writer.
-func (n *byteCount) Write(p []byte) (int, error) {
-	*n += byteCount(len(p))
-	return len(p), nil
 }
 
 var (

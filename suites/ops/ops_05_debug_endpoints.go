@@ -74,7 +74,7 @@ var _ = conformance.Assert(ops05, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(ops05, conformance.Static{
 	Body: nextstart.OfConfig(staticEndpoints), Remaining: "the responses to requests without a token",
-	Settings: append([]string{"raw_storage_endpoint", "introspection_endpoint"}, unauthenticatedSettings...),
+	Settings: slices.Concat(offEndpoints, unauthenticatedSettings),
 })
 
 // unauthenticatedPaths maps the settings of a listener that remove the need for a token to their diagnostic endpoints.

@@ -37,26 +37,19 @@ func endpointSettings(ctx context.Context, t *target.Target) (map[endpointSettin
 	return settings, nil
 }
 
+// configuredEndpoints returns the offEndpoints that HCL or JSON configuration files enable. Both default to false.
 func configuredEndpoints(files map[string]string) map[endpointSetting]bool {
 	settings := map[endpointSetting]bool{}
 	for name, text := range files {
-		for setting, on := range settingsIn(text) {
-			settings[endpointSetting{target.SourceOf(name), setting}] = on
+		for _, setting := range offEndpoints {
+			for _, value := range vaulthcl.Settings(text, setting) {
+				if on, err := strconv.ParseBool(value); on || err != nil {
+					settings[endpointSetting{target.SourceOf(name), setting}] = true
+				}
+			}
 		}
 	}
 	return settings
-}
-
-// settingsIn returns the offEndpoints settings in an HCL or JSON configuration file. Both default to false.
-func settingsIn(text string) map[string]bool {
-	found := map[string]bool{}
-	for _, setting := range offEndpoints {
-		for _, value := range vaulthcl.Settings(text, setting) {
-			on, err := strconv.ParseBool(value)
-			found[setting] = found[setting] || on || err != nil
-		}
-	}
-	return found
 }
 
 // endpointsDisabled returns an error if any of the settings is enabled.

@@ -198,11 +198,7 @@ func TestDebugSettingsMustBeDisabled(t *testing.T) {
 		"twice":       {"raw_storage_endpoint = true\nraw_storage_endpoint = false\n", "raw_storage_endpoint is enabled"},
 		"nonsense":    {"raw_storage_endpoint = yes\n", "raw_storage_endpoint is enabled"},
 	} {
-		settings := map[endpointSetting]bool{}
-		for setting, on := range settingsIn(c.text) {
-			settings[endpointSetting{"ConfigMap vault-config/vault.hcl", setting}] = on
-		}
-		err := endpointsDisabled(settings)
+		err := endpointsDisabled(configuredEndpoints(map[string]string{"vault-config/vault.hcl": c.text}))
 		testutil.WantError(t, name, err, c.want)
 	}
 	if err := endpointsDisabled(map[endpointSetting]bool{{"sys/config/state/sanitized", "raw_storage_endpoint"}: true}); err == nil {

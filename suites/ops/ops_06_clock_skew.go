@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -89,24 +90,22 @@ func sampleClock(ctx context.Context, t *target.Target, pod string, base time.Ti
 	}
 	defer done()
 	var samples []clockSample
-	tick, began := time.NewTicker(clockPause), time.Now()
-	defer tick.Stop()
-	for {
+	var c clock
+	began := time.Now()
+	err = wait.PollUntilContextCancel(ctx, clockPause, true, func(ctx context.Context) (bool, error) {
 		l, err := readTime(ctx, client)
 		if err != nil {
-			return clock{}, fmt.Errorf("reading the time from pod %s: %w", pod, err)
+			return false, err
 		}
 		samples = append(samples, l)
-		c, took := bound(pod, base, samples), time.Since(began)
-		if took >= maxClockSampling || took >= minClockSampling && c.to-c.from < clockPrecision {
-			return c, nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return clock{}, fmt.Errorf("reading the time from pod %s: %w", pod, ctx.Err())
-		}
+		c = bound(pod, base, samples)
+		took := time.Since(began)
+		return took >= maxClockSampling || took >= minClockSampling && c.to-c.from < clockPrecision, nil
+	})
+	if err != nil {
+		return clock{}, fmt.Errorf("reading the time from pod %s: %w", pod, err)
 	}
+	return c, nil
 }
 
 func readTime(ctx context.Context, client *api.Client) (clockSample, error) {

@@ -124,8 +124,7 @@ func tolerateEveryState(kind string, traits target.Traits) OmegaMatcher {
 			failures = append(failures, probeKillsVault.Of(kind).WithEach(details...).Errorf("", "the %s probe fails when Vault is %s, so the kubelet kills the container before it can be unsealed or diagnosed; probe %s instead",
 				kind, strings.Join(ends, ", "), safeProbePath))
 		}
-		tolerance := time.Duration(cmp.Or(probe.PeriodSeconds, 10)*cmp.Or(probe.FailureThreshold, 3)) * time.Second
-		if tolerance < minProbeTolerance {
+		if _, tolerance := podspec.ProbeDelays(probe); tolerance < minProbeTolerance {
 			failures = append(failures, probeKillsVault.Of(kind).With(tolerance.String()).Errorf("", "the %s probe kills a Vault that is unresponsive for %s (periodSeconds × failureThreshold); allow at least %s, because a slow disk or a leadership change can take that long", kind, tolerance, minProbeTolerance))
 		}
 		return errors.Join(failures...)

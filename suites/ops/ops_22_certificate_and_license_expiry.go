@@ -179,8 +179,9 @@ func license(ends, now time.Time) (result assess.Result) {
 		return result
 	}
 	result.Row(report.Expiry{Kind: "license", Name: "Vault Enterprise", At: ends})
-	if err := licensed(ends, now); err != nil {
-		result.Fail(licenseExpires, "%v", err)
+	if ends.Sub(now) < licenseRenewBy {
+		result.Fail(licenseExpires, "the Vault license expires on %s, after which a pod that restarts fails to start; "+
+			"renew it", ends.UTC().Format(time.DateOnly))
 	} else if ends.Sub(now) < licenseNotice {
 		result.Warn("the Vault license expires on %s: renew it", assess.When(ends, now))
 	}
@@ -235,12 +236,4 @@ func parseLicenseExpiry(status *api.Secret) (time.Time, error) {
 		return ends, fmt.Errorf("sys/license/status has no expiration_time: %w", err)
 	}
 	return ends, nil
-}
-
-// licensed returns an error if the license expires soon. A zero expiry means that there is no license.
-func licensed(ends, now time.Time) error {
-	if ends.IsZero() || ends.Sub(now) >= licenseRenewBy {
-		return nil
-	}
-	return fmt.Errorf("the Vault license expires on %s, after which a pod that restarts fails to start; renew it", ends.UTC().Format(time.DateOnly))
 }

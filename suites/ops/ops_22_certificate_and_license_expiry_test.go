@@ -42,11 +42,11 @@ func TestLicenseExpiry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := licensed(ends, now); err == nil || !strings.Contains(err.Error(), "2026-06-20") {
+	if err := license(ends, now).Err(); err == nil || !strings.Contains(err.Error(), "2026-06-20") {
 		t.Errorf("%v, want the day", err)
 	}
 	for _, fine := range []time.Time{{}, now.AddDate(0, 2, 0)} {
-		if err := licensed(fine, now); err != nil {
+		if err := license(fine, now).Err(); err != nil {
 			t.Errorf("%v: %v", fine, err)
 		}
 	}

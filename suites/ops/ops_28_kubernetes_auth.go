@@ -71,7 +71,7 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 	pods, err := r.Pods(ctx)
 	if err == nil {
 		own := ownReviewer(pods[0].Spec, r.Target.Container)
-		warnAboutForeignReviews(r, mounts, hasOwnToken(pods[0].Spec, r.Target.Container))
+		warnAboutForeignReviews(r, mounts, own.hasToken)
 		result = checkNamespaceSelectors(ctx, r, own, roles)
 		result.Add(checkAudiences(ctx, r, own, roles, signer.issuer))
 	}

@@ -85,10 +85,8 @@ func routesTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
 // namesWithRoutes returns Vault's host names, including those of its routes.
 func namesWithRoutes(t *target.Target, routes ingress.Ways) vaultaddr.Names {
 	names := vaultaddr.Of(t)
-	for _, group := range [][]ingress.Route{routes.Doors, routes.Plain} {
-		for _, route := range group {
-			names.Public = append(names.Public, route.Name())
-		}
+	for _, route := range slices.Concat(routes.Doors, routes.Plain) {
+		names.Public = append(names.Public, route.Name())
 	}
 	return names
 }

@@ -147,18 +147,13 @@ func dataClaims(ctx context.Context, r *conformance.Case, pods []corev1.Pod) (cl
 	if !r.Traits.DataInFolder() {
 		return nil, nil
 	}
-	folders, err := dataFolderOf(ctx, r.Target, r.Traits)
+	directory, err := r.Target.DataDirectory(ctx)
 	for _, pod := range pods {
+		data := target.VolumeAt(pod.Spec, r.Target.Container, directory)
 		for _, v := range pod.Spec.Volumes {
-			if v.PersistentVolumeClaim == nil {
-				continue
+			if v.PersistentVolumeClaim != nil && (err != nil || data != nil && data.Name == v.Name) {
+				claims = append(claims, v.PersistentVolumeClaim.ClaimName)
 			}
-			if len(folders) > 0 {
-				if data := target.VolumeAt(pod.Spec, r.Target.Container, folders[0]); data == nil || data.Name != v.Name {
-					continue
-				}
-			}
-			claims = append(claims, v.PersistentVolumeClaim.ClaimName)
 		}
 	}
 	return claims, err

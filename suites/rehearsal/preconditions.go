@@ -83,10 +83,7 @@ func canSpare(ctx context.Context, r *conformance.Case, states []target.PodState
 // majorityWithout checks that raft has a majority while one of the pods is down.
 func majorityWithout(servers []target.RaftServer, pods []string) error {
 	voters, named := 0, 0
-	for _, s := range servers {
-		if !s.Voter {
-			continue
-		}
+	for _, s := range target.Voters(servers) {
 		voters++
 		if slices.Contains(pods, s.ID) {
 			named++

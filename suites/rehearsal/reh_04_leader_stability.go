@@ -70,13 +70,8 @@ func another(standbys []target.PodState, restarted []standby.Restarted) target.P
 const enough = 2
 
 // withElection returns the standby restarts that were followed by an election, even one that the same pod won.
-func withElection(all []standby.Restarted) (some []standby.Restarted) {
-	for _, one := range all {
-		if one.Elected() {
-			some = append(some, one)
-		}
-	}
-	return some
+func withElection(all []standby.Restarted) []standby.Restarted {
+	return slices.DeleteFunc(slices.Clone(all), func(one standby.Restarted) bool { return !one.Elected() })
 }
 
 // won describes the result of the election after a restart.
