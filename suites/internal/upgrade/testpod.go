@@ -66,6 +66,23 @@ type testPod struct {
 	made         *Pod
 }
 
+// skipTestPodHint is the advice for a Vault for which no test pod can be created.
+const skipTestPodHint = "skip the test pod with --test-pod=false, or list new-version in the --accepted file"
+
+// errConfigUnavailable means that no cluster object holds the configuration in the form that Vault loads.
+var errConfigUnavailable = errors.New("a test pod cannot get this Vault's configuration")
+
+// unstartable explains why no test pod can be started, or returns "" if one can.
+func (f *facts) unstartable(image string) string {
+	if why := f.unread[partConfig]; why != "" {
+		return "the test pod was not started because this Vault's configuration is unknown: " + why
+	}
+	if _, tag := kube.SplitTag(image); target.IsEnterprise(f.version) || strings.Contains(tag, "-ent") {
+		return "Vault Enterprise requires a license to start, and the test pod receives none of this Vault's secrets: " + skipTestPodHint
+	}
+	return ""
+}
+
 // tryTestPod tests the Vault's settings on the new version. If that does not start, it tests the current version as a
 // control: a test pod in which neither version starts proves nothing about the upgrade.
 func tryTestPod(ctx context.Context, t *target.Target, found *facts, image string) *TestPodResult {

@@ -5,13 +5,14 @@ import (
 	"context"
 	"fmt"
 
+	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // Of reads the details that the commands need from a running Vault. image is the image to roll back to.
@@ -34,7 +35,7 @@ func Of(ctx context.Context, t *target.Target, image, kubeconfig string) (v Vaul
 	}
 	v = Vault{
 		Kubeconfig: kubeconfig, Namespace: t.Namespace, StatefulSet: t.StatefulSet, Container: t.Container, Image: image, Replicas: t.Replicas,
-		Selector: t.Selector.String(), Active: t.ActiveLabel, Program: ProgramOf(traits), Storage: cmp.Or(traits.Storage, raft), Claims: upgrade.DataClaims(ctx, t, set), Snapshot: snapshot,
+		Selector: t.Selector.String(), Active: t.ActiveLabel, Program: ProgramOf(traits), Storage: cmp.Or(traits.Storage, raft), Claims: dataClaims(ctx, t, set), Snapshot: snapshot,
 	}
 	v.Cluster, v.UID, v.NamespaceUID = cmp.Or(t.ClusterName, t.Config.Host), set.UID, namespaceUID
 	v.OnlyActiveReady = traits.OnlyActiveReady
@@ -53,6 +54,22 @@ func Of(ctx context.Context, t *target.Target, image, kubeconfig string) (v Vaul
 		return v, nil
 	}
 	return v, v.readSeal(ctx, t, traits.Unsealer)
+}
+
+// dataClaims returns the PVCs that hold Vault's data, which a rollback deletes. Other PVCs, such as those for audit
+// logs, are kept. It returns all PVCs if the data location cannot be determined.
+func dataClaims(ctx context.Context, t *target.Target, set *appsv1.StatefulSet) []string {
+	at, _ := t.DataDirectory(ctx)
+	mount, _ := podspec.MountOf(kube.Container(set.Spec.Template.Spec, t.Container), at)
+	var names []string
+	for i := range t.Replicas {
+		for _, claim := range set.Spec.VolumeClaimTemplates {
+			if mount == nil || claim.Name == mount.Name {
+				names = append(names, fmt.Sprintf("%s-%s-%d", claim.Name, set.Name, i))
+			}
+		}
+	}
+	return names
 }
 
 // readSeal reads the seal type and the number of unseal keys from the active pod.

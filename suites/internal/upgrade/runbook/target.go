@@ -2,9 +2,13 @@ package runbook
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 const (
@@ -14,6 +18,17 @@ const (
 	// namespace, for example to resize its volumes.
 	acceptedUID = "ROLLBACK_STATEFULSET_UID"
 )
+
+// Kubeconfig returns the value of $KUBECONFIG for printed commands, which must reach the same cluster from any shell.
+func Kubeconfig(s target.ClusterSelection) (_ string, err error) {
+	files := s.Files()
+	for i := range files {
+		if files[i], err = filepath.Abs(files[i]); err != nil {
+			return "", err
+		}
+	}
+	return strings.Join(files, string(os.PathListSeparator)), nil
+}
 
 // Setup returns the commands that must precede those of [Vault.Kubectl] in the same shell. They read the current
 // context once, so that `kubectl config use-context` in another terminal does not interrupt a rollback.
