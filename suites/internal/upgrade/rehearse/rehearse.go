@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -199,6 +201,17 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 	return r.result.finish(), nil
 }
 
+// images returns the running image and the target image. The template may already have the target, after an
+// interrupted upgrade or because `helm upgrade` replaces no pods with HashiCorp's chart.
+func images(template, running corev1.PodSpec, container string, opts Options) (present, next string, err error) {
+	present = kube.Container(running, container).Image
+	if opts.To == "" {
+		return present, "", nil
+	}
+	next, err = upgrade.ImageFor(kube.Container(template, container).Image, opts.To)
+	return present, kube.InRegistry(opts.Registry, next), err
+}
+
 // tryVersions tests a copy on each version. The current version comes first, because the new one has to decrypt and
 // verify its output. With a backup, that copy is the drill, and the reference for the new version.
 func (r *rehearsal) tryVersions(ctx context.Context, present, next string) (err error) {
@@ -314,6 +327,15 @@ func (r *rehearsal) fill(ctx context.Context, c *copies, vault *raftCopy, trial 
 		}
 	}
 	return c.whileIsolated(ctx, func(ctx context.Context) error { return r.exercise(ctx, vault, trial, ready.Sub(begin), p) })
+}
+
+// requireSameVersion rejects a rollback to a version other than the current one. The image tag may have moved since
+// Vault's pods started.
+func requireSameVersion(present string, t *Trial) error {
+	if t.Version == present {
+		return nil
+	}
+	return &refusal{"image " + t.Image, fmt.Sprintf("the image now contains Vault %s, but the pods run %s, so a rollback would change their version. First pin the pods to an image tag that stays at %s", t.Version, present, present)}
 }
 
 // exercise restores the snapshot into an isolated copy and tests it. started is how long its pods took to start.

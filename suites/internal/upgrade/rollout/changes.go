@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // versionLabel is the label in which Vault's service registration publishes the version.
@@ -128,4 +130,24 @@ func wrongOrder(changes []Change, to, killed string) []string {
 		}
 	}
 	return found
+}
+
+// versionOf returns the version in an image tag, or "" if the tag is not a version.
+func versionOf(image string) string {
+	_, tag := kube.SplitTag(image)
+	if !upgrade.IsVersion(tag) {
+		return ""
+	}
+	return strings.TrimPrefix(tag, "v")
+}
+
+// sameRelease reports whether version got belongs to the requested release. 1.21 matches any 1.21.x, and editions such
+// as +ent are ignored.
+func sameRelease(requested, got string) bool {
+	want, err := version.ParseGeneric(requested)
+	if err != nil {
+		return false
+	}
+	is, err := version.ParseGeneric(got)
+	return err == nil && strings.HasPrefix(is.String()+".", want.String()+".")
 }

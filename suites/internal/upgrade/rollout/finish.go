@@ -10,6 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
@@ -54,6 +55,23 @@ func (r *Result) judgeEnd(ctx context.Context, l *live) {
 	}
 }
 
+// judgeTemplate fails a completed upgrade if the next restart would undo it. upgraded is the image of the pods.
+func (r *Result) judgeTemplate(ctx context.Context, t *target.Target, upgraded string) {
+	template, err := t.Template(ctx)
+	if err != nil {
+		r.Object(upgrade.Unsure, "cannot determine which image a restarted pod gets: "+upgrade.Why(err))
+		return
+	}
+	image := t.ImageIn(template.Spec)
+	tagged := versionOf(image)
+	if image == upgraded || tagged != "" && upgrade.IsVersion(r.To) && !upgrade.IsOlder(tagged, r.To) {
+		return
+	}
+	r.Object(upgrade.No, fmt.Sprintf("the pods run %s, but StatefulSet %s has image %s, so a restarted pod "+
+		"would run that image on the new version's data: set %s in the tool that deploys Vault now",
+		upgraded, t.StatefulSet, image, upgraded))
+}
+
 // judgeOrder checks the pod changes against the required upgrade order. killed is the pod that a fault hit.
 func (r *Result) judgeOrder(changes []Change, killed string) {
 	r.Changes = changes
@@ -74,6 +92,35 @@ func (r *Result) judgeCluster(ctx context.Context, v *measure.Vault) error {
 	}
 	r.Object(upgrade.Unsure, upgrade.Why(err))
 	return fmt.Errorf("%w: %w", ErrCluster, err)
+}
+
+// isSecondFailure reports whether a stop condition can explain why Vault did not become healthy. A halt cannot.
+func isSecondFailure(stop error) bool {
+	return errors.Is(stop, fault.ErrPodLost) || errors.Is(stop, fault.ErrOtherPodFailed)
+}
+
+func answerAfterStop(stop error) upgrade.Answer {
+	if errors.Is(stop, fault.ErrOtherPodFailed) {
+		return upgrade.No
+	}
+	return upgrade.Unsure
+}
+
+// judgeStop records the stop condition that was met, if any. If the last pod was already being replaced, the upgrade
+// is complete nevertheless.
+func (r *Result) judgeStop(stop error, complete bool) {
+	r.podLost = errors.Is(stop, fault.ErrPodLost)
+	if stop != nil && complete {
+		r.Object(answerAfterStop(stop), "all pods were replaced, but "+upgrade.Why(stop))
+	}
+}
+
+// blame returns the answer for an outage or a wrong order, which a second failure can cause too.
+func (r *Result) blame() upgrade.Answer {
+	if r.podLost {
+		return upgrade.Unsure
+	}
+	return upgrade.No
 }
 
 // halt leaves the pods as they are and adds recovery instructions. If the new version has not been active, pods that

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -108,6 +109,27 @@ func (s *set) hold(ctx context.Context, image string, dryRun ...string) error {
 		s.next = cmp.Or(s.t.ImageIn(changed.Spec.Template.Spec), image)
 	}
 	return err
+}
+
+// errReverted means that the StatefulSet is no longer as the upgrade requires. Waiting does not fix that.
+var errReverted = errors.New("another tool or controller changed the StatefulSet during the upgrade")
+
+// verify returns errReverted unless a deleted pod gets the new image, and Kubernetes deletes no pod itself.
+func (s *set) verify(ctx context.Context) error {
+	live, err := getSet(ctx, s.t)
+	if err != nil {
+		return err
+	}
+	if live.UID != s.uid {
+		return fmt.Errorf("%w: it was deleted and recreated", errReverted)
+	}
+	if image := s.t.ImageIn(live.Spec.Template.Spec); image != s.next {
+		return fmt.Errorf("%w: its image is %s instead of %s", errReverted, image, s.next)
+	}
+	if strategy := live.Spec.UpdateStrategy.Type; strategy != appsv1.OnDeleteStatefulSetStrategyType {
+		return fmt.Errorf("%w: its update strategy is %s instead of OnDelete", errReverted, strategy)
+	}
+	return nil
 }
 
 // back reverts the template's image, which applies to pods deleted from now on.

@@ -91,3 +91,7 @@ func (c *Clients) lines() []string {
 }
 
 func seconds(s float64) string { return round(time.Duration(s * float64(time.Second))) }
+
+func clock(at time.Time) string { return at.Local().Format("15:04:05") }
+
+func round(d time.Duration) string { return d.Round(100 * time.Millisecond).String() }
