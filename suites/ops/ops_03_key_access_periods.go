@@ -4,14 +4,17 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
@@ -91,4 +94,30 @@ func (c *sealedPeriods) end(at time.Time) {
 	if n := len(c.spans); n > 0 && c.spans[n-1].to.IsZero() {
 		c.spans[n-1].to = at
 	}
+}
+
+// drillTimes returns the periods in which restore drill pods ran. CronJob vault-restore-drill keeps its pods for
+// longer than the check looks back.
+func drillTimes(ctx context.Context, t *target.Target) ([]span, error) {
+	pods, err := t.Client.CoreV1().Pods(t.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "component=" + target.DrillComponent})
+	if err != nil {
+		return nil, fmt.Errorf("listing the pods of restore drills: %w", err)
+	}
+	var spans []span
+	for _, pod := range pods.Items {
+		spans = append(spans, drillTime(&pod))
+	}
+	return spans, nil
+}
+
+// drillTime returns the period from the pod's creation to the exit of its last container.
+func drillTime(pod *corev1.Pod) span {
+	s := span{from: pod.CreationTimestamp.Time}
+	for _, c := range pod.Status.ContainerStatuses {
+		if c.State.Terminated == nil {
+			return span{from: s.from}
+		}
+		s.to = timeline.Later(s.to, c.State.Terminated.FinishedAt.Time)
+	}
+	return s
 }
