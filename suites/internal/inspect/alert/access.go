@@ -23,35 +23,18 @@ const accessPolicy = `path "sys/metrics" { capabilities = ["read"] }
 path "auth/token/revoke-self" { capabilities = ["update"] }
 `
 
-// access is the recorder's token. It is never printed.
-type access struct{ token string }
-
-// grant creates the token with the provisioner token. It replaces whatever a crashed run left behind.
-func grant(ctx context.Context, t *target.Target) (*access, error) {
-	granted := &access{}
-	err := t.WithProvisioner(ctx, func(c *api.Client) error { return granted.make(ctx, c) })
-	if err != nil {
-		return nil, fmt.Errorf("creating a token to read Vault's metrics: %w", err)
-	}
-	return granted, nil
-}
-
-func (a *access) make(ctx context.Context, c *api.Client) error {
+// grant creates the recorder's token with the provisioner's client. It replaces whatever a crashed run left behind.
+func grant(ctx context.Context, c *api.Client) (token string, _ error) {
 	auth, err := target.MakeToken(ctx, c, accessName, accessPolicy, accessTTL)
 	if err != nil {
-		return err
+		return "", err
 	}
-	a.token = auth.ClientToken
-	return nil
+	return auth.ClientToken, nil
 }
 
-// withdraw revokes the token and removes its role and policy.
-func (a *access) withdraw(ctx context.Context, t *target.Target) error {
-	return t.WithProvisioner(ctx, func(c *api.Client) error { return a.remove(ctx, c) })
-}
-
-func (a *access) remove(ctx context.Context, c *api.Client) error {
-	err := vaultclient.RevokeToken(ctx, c, a.token)
+// revoke revokes the token and removes its role and policy.
+func revoke(ctx context.Context, c *api.Client, token string) error {
+	err := vaultclient.RevokeToken(ctx, c, token)
 	if err != nil {
 		err = fmt.Errorf("revoking the metrics recorder's token: %w", err)
 	}

@@ -23,21 +23,21 @@ func TestAccessWithARealVault(t *testing.T) {
 	testutil.Must(t, err)
 	provisioner := v.Client(made.Auth.ClientToken)
 
-	var got access
-	testutil.Must(t, got.make(t.Context(), provisioner))
+	token, err := grant(t.Context(), provisioner)
+	testutil.Must(t, err)
 	// This Vault has no telemetry stanza, so it returns its metrics as JSON.
 	metrics := func() error {
-		answer, err := v.Client(got.token).Logical().ReadRawWithContext(t.Context(), "sys/metrics")
+		answer, err := v.Client(token).Logical().ReadRawWithContext(t.Context(), "sys/metrics")
 		if err == nil {
 			answer.Body.Close()
 		}
 		return err
 	}
 	testutil.Must(t, metrics())
-	if _, err := v.Client(got.token).Sys().ListMounts(); err == nil {
+	if _, err := v.Client(token).Sys().ListMounts(); err == nil {
 		t.Error("the token reads more than metrics")
 	}
-	testutil.Must(t, got.remove(t.Context(), provisioner))
+	testutil.Must(t, revoke(t.Context(), provisioner, token))
 	if metrics() == nil {
 		t.Error("the token is still valid after its revocation")
 	}

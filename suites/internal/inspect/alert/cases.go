@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prometheus/common/model"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/yaml"
 
 	"github.com/vaultproof/vaultproof/deploy/monitoring"
@@ -58,11 +59,7 @@ func Prove(ctx context.Context, rules Rules, cases Cases) error {
 	if err != nil {
 		return fmt.Errorf("invalid test case interval: %w", err)
 	}
-	type proof struct{ fires, silent bool }
-	proved := map[string]*proof{}
-	for _, r := range rules {
-		proved[r.Alert] = &proof{}
-	}
+	fires, silent := sets.New[string](), sets.New[string]()
 	var errs []error
 	for _, c := range cases.Cases {
 		rule, ok := rules.Named(c.Alert)
@@ -74,12 +71,15 @@ func Prove(ctx context.Context, rules Rules, cases Cases) error {
 			errs = append(errs, fmt.Errorf("alert %s, case %q: %w", c.Alert, c.Name, err))
 			continue
 		}
-		p := proved[c.Alert]
-		p.fires, p.silent = p.fires || c.Fires != "", p.silent || c.Fires == ""
+		if c.Fires != "" {
+			fires.Insert(c.Alert)
+		} else {
+			silent.Insert(c.Alert)
+		}
 	}
 	for _, r := range rules {
-		if p := proved[r.Alert]; !p.fires || !p.silent {
-			errs = append(errs, fmt.Errorf("alert %s needs a test case that fires (found: %t) and one that does not (found: %t)", r.Alert, p.fires, p.silent))
+		if !fires.Has(r.Alert) || !silent.Has(r.Alert) {
+			errs = append(errs, fmt.Errorf("alert %s needs a test case that fires (found: %t) and one that does not (found: %t)", r.Alert, fires.Has(r.Alert), silent.Has(r.Alert)))
 		}
 	}
 	return errors.Join(errs...)

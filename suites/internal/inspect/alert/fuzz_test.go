@@ -31,7 +31,7 @@ func BenchmarkRecording(b *testing.B) {
 			}
 			var file bytes.Buffer
 			for at := range 3 {
-				if err := (writer{&file}).write(Scrape{At: beginning.Add(time.Duration(at) * time.Second), Job: VaultJob, Pod: "vault-0", Up: true, Samples: samples}); err != nil {
+				if err := writeScrape(&file, Scrape{At: beginning.Add(time.Duration(at) * time.Second), Job: VaultJob, Pod: "vault-0", Up: true, Samples: samples}); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -19,7 +21,8 @@ const Every = 5 * time.Second
 type Recorder struct {
 	target *target.Target
 	names  []string
-	access *access
+	// token reads Vault's metrics, and is never printed. It is empty if it could not be created.
+	token string
 
 	stop context.CancelFunc
 	over sync.WaitGroup
@@ -45,8 +48,12 @@ func Start(ctx context.Context, t *target.Target, rules Rules, path string) (_ *
 	}
 	r := &Recorder{target: t, names: rules.Metrics()}
 	why := ""
-	if r.access, err = grant(ctx, t); err != nil {
-		why = err.Error()
+	err = t.WithProvisioner(ctx, func(c *api.Client) (err error) {
+		r.token, err = grant(ctx, c)
+		return err
+	})
+	if err != nil {
+		why = "creating a token to read Vault's metrics: " + err.Error()
 	}
 	if r.file, err = os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600); err != nil {
 		return nil, errors.Join(fmt.Errorf("creating the file for recorded metrics: %w", err), r.withdraw(ctx))
@@ -65,10 +72,10 @@ func Start(ctx context.Context, t *target.Target, rules Rules, path string) (_ *
 
 // Secrets returns the recorder's secrets, which no file of a run may contain.
 func (r *Recorder) Secrets() []leak.Needle {
-	if r.access == nil {
+	if r.token == "" {
 		return nil
 	}
-	return []leak.Needle{{Name: "metrics-token", Value: []byte(r.access.token)}}
+	return []leak.Needle{{Name: "metrics-token", Value: []byte(r.token)}}
 }
 
 // Stop ends the recording and removes the recorder's access to Vault.
@@ -79,10 +86,11 @@ func (r *Recorder) Stop(ctx context.Context) error {
 }
 
 func (r *Recorder) withdraw(ctx context.Context) error {
-	if r.access == nil {
+	if r.token == "" {
 		return nil
 	}
-	if err := r.access.withdraw(ctx, r.target); err != nil {
+	err := r.target.WithProvisioner(ctx, func(c *api.Client) error { return revoke(ctx, c, r.token) })
+	if err != nil {
 		return fmt.Errorf("removing the metrics recorder's access to Vault: %w", err)
 	}
 	return nil
@@ -92,7 +100,7 @@ func (r *Recorder) write(s Scrape) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.err == nil {
-		r.err = writer{r.file}.write(s)
+		r.err = writeScrape(r.file, s)
 	}
 }
 
@@ -123,9 +131,7 @@ func newScraper(r *Recorder, pod string, port int, noToken string) (*scraper, er
 	if err != nil {
 		return nil, err
 	}
-	if r.access != nil {
-		vault.token = func() string { return r.access.token }
-	}
+	vault.token = r.token
 	return &scraper{pod: pod, names: r.names, sidecar: sidecar, vault: vault, noToken: noToken, write: r.write}, nil
 }
 

@@ -37,7 +37,7 @@ func TestScrape(t *testing.T) {
 		answer(w)
 	}))
 	defer server.Close()
-	e := &endpoint{client: server.Client(), url: server.URL + "/metrics", token: func() string { return "t" }}
+	e := &endpoint{client: server.Client(), url: server.URL + "/metrics", token: "t"}
 	found, err := e.scrape(t.Context(), []string{"vaultproof_sealed", "vaultproof_label_errors_total", "vault_core_unsealed", "vault_audit_log_request", "vault_audit_sink_failure", "absent"})
 	want := map[string]float64{
 		"vaultproof_sealed": 0, `vaultproof_label_errors_total{kind="forbidden"}`: 2, `vaultproof_label_errors_total{kind="conflict"}`: 1,

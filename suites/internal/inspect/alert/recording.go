@@ -143,10 +143,8 @@ var onDemand = map[string]bool{
 	"go_gc_gomemlimit_bytes":          true, // older versions of Vault never export it
 }
 
-// writer appends scrapes to a stream, one line each.
-type writer struct{ out io.Writer }
-
-func (w writer) write(s Scrape) error {
+// writeScrape appends a scrape to a stream, as one line.
+func writeScrape(out io.Writer, s Scrape) error {
 	for name, v := range s.Samples {
 		if math.IsNaN(v) || math.IsInf(v, 0) {
 			delete(s.Samples, name) // JSON cannot represent it, and no rule needs it
@@ -156,7 +154,7 @@ func (w writer) write(s Scrape) error {
 	if err != nil {
 		return fmt.Errorf("encoding a scrape: %w", err)
 	}
-	if _, err := w.out.Write(append(line, '\n')); err != nil {
+	if _, err := out.Write(append(line, '\n')); err != nil {
 		return fmt.Errorf("writing a scrape: %w", err)
 	}
 	return nil

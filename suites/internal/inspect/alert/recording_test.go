@@ -15,7 +15,7 @@ func recorded(t *testing.T, scrapes ...Scrape) *Recording {
 	t.Helper()
 	var file bytes.Buffer
 	for _, s := range scrapes {
-		if err := (writer{&file}).write(s); err != nil {
+		if err := writeScrape(&file, s); err != nil {
 			t.Fatal(err)
 		}
 	}

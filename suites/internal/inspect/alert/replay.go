@@ -117,11 +117,7 @@ func once(ctx context.Context, engine *promql.Engine, series *Series, expr strin
 		return nil, fmt.Errorf("preparing the query: %w", err)
 	}
 	defer query.Close()
-	vector, err := query.Exec(ctx).Vector()
-	if err != nil {
-		return nil, err
-	}
-	return vector, nil
+	return query.Exec(ctx).Vector()
 }
 
 // watch tracks the state of one rule's alerts. It implements For and KeepFiring as Prometheus' rules package does; importing
@@ -134,17 +130,13 @@ type watch struct {
 
 // pending is an alert whose expression holds or held.
 type pending struct {
-	labels     labels.Labels
-	since      time.Time
-	at         time.Time // when it fired; zero while pending
-	goneSince  time.Time // set while only KeepFiring keeps it firing
-	stillHolds bool
+	labels    labels.Labels
+	since     time.Time
+	at        time.Time // when it fired; zero while pending
+	goneSince time.Time // set while only KeepFiring keeps it firing
 }
 
 func (w *watch) step(holds []labels.Labels, at time.Time) error {
-	for _, p := range w.active {
-		p.stillHolds = false
-	}
 	seen := map[uint64]bool{}
 	for _, series := range holds {
 		alert := w.labelled(series)
@@ -156,13 +148,13 @@ func (w *watch) step(holds []labels.Labels, at time.Time) error {
 		if w.active[key] == nil {
 			w.active[key] = &pending{labels: alert, since: at}
 		}
-		w.active[key].stillHolds, w.active[key].goneSince = true, time.Time{}
+		w.active[key].goneSince = time.Time{}
 	}
 	for key, p := range w.active {
 		switch {
-		case p.stillHolds && p.at.IsZero() && at.Sub(p.since) >= w.rule.For:
+		case seen[key] && p.at.IsZero() && at.Sub(p.since) >= w.rule.For:
 			p.at = at
-		case p.stillHolds:
+		case seen[key]:
 		case p.at.IsZero():
 			delete(w.active, key)
 		default:

@@ -28,8 +28,7 @@ const (
 type endpoint struct {
 	client *http.Client
 	url    string
-	// token is called for every scrape; nil if no token is needed.
-	token func() string
+	token  string // empty if none is needed
 }
 
 // endpointOf returns an endpoint that reaches a path of a pod through the API server and verifies its certificate. The
@@ -66,8 +65,8 @@ func (e *endpoint) scrape(ctx context.Context, names []string) (map[string]float
 	if err != nil {
 		return nil, fmt.Errorf("preparing a scrape: %w", err)
 	}
-	if e.token != nil {
-		request.Header.Set("X-Vault-Token", e.token())
+	if e.token != "" {
+		request.Header.Set("X-Vault-Token", e.token)
 	}
 	answer, err := e.client.Do(request)
 	if err != nil {

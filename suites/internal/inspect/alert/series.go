@@ -2,7 +2,6 @@ package alert
 
 import (
 	"context"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -52,14 +51,20 @@ func (s *Series) Has(name string) bool {
 }
 
 // Querier implements storage.Queryable.
-func (s *Series) Querier(int64, int64) (storage.Querier, error) { return querier{s}, nil }
+func (s *Series) Querier(int64, int64) (storage.Querier, error) {
+	return querier{storage.NoopQuerier(), s}, nil
+}
 
-type querier struct{ *Series }
+// querier implements only Select, because rule evaluation does not query label names or values.
+type querier struct {
+	storage.Querier
+	series *Series
+}
 
 // Select implements storage.Querier. It returns entire series; the engine selects the time range.
 func (q querier) Select(_ context.Context, sorted bool, _ *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
 	var found []*promql.Series
-	for _, series := range q.byLabels {
+	for _, series := range q.series.byLabels {
 		if !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(series.Metric.Get(m.Name)) }) {
 			found = append(found, series)
 		}
@@ -69,28 +74,6 @@ func (q querier) Select(_ context.Context, sorted bool, _ *storage.SelectHints, 
 	}
 	return &seriesSet{series: found}
 }
-
-// LabelValues implements storage.LabelQuerier. Rule evaluation does not use it.
-func (q querier) LabelValues(_ context.Context, name string, _ *storage.LabelHints, _ ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	values := map[string]bool{}
-	for _, series := range q.byLabels {
-		values[series.Metric.Get(name)] = true
-	}
-	delete(values, "")
-	return slices.Sorted(maps.Keys(values)), nil, nil
-}
-
-// LabelNames implements storage.LabelQuerier. Rule evaluation does not use it.
-func (q querier) LabelNames(context.Context, *storage.LabelHints, ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	names := map[string]bool{}
-	for _, series := range q.byLabels {
-		series.Metric.Range(func(l labels.Label) { names[l.Name] = true })
-	}
-	return slices.Sorted(maps.Keys(names)), nil, nil
-}
-
-// Close implements storage.Querier.
-func (querier) Close() error { return nil }
 
 type seriesSet struct {
 	series []*promql.Series
