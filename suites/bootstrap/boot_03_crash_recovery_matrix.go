@@ -35,15 +35,7 @@ func crashMatrix(ctx context.Context, r *conformance.Case, build string) (lab.Ma
 		r.Note("reusing the crash matrix of this sidecar build from %s", path)
 		return m, saveMatrix(r, m)
 	}
-	m, err := query(ctx, r, flags)
-	if err != nil {
-		return m, err
-	}
-	return m, saveMatrix(r, m)
-}
-
-// query tests all cells in a lab pod and marks them with the ID of this run.
-func query(ctx context.Context, r *conformance.Case, flags []string) (m lab.Matrix, err error) {
+	var m lab.Matrix
 	raw, err := labpod.Run(ctx, r, "matrix", flags...)
 	if err != nil {
 		return m, err
@@ -54,7 +46,7 @@ func query(ctx context.Context, r *conformance.Case, flags []string) (m lab.Matr
 	for i := range m.Cells {
 		m.Cells[i].Run = r.ID
 	}
-	return m, nil
+	return m, saveMatrix(r, m)
 }
 
 func saveMatrix(r *conformance.Case, m lab.Matrix) error {

@@ -2,13 +2,12 @@ package bootstrap
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -40,13 +39,15 @@ var _ = conformance.Assert(boot04, conformance.Conformance, func(ctx ginkgo.Spec
 		return r.Inconclusive("%w: %s", target.ErrNoCustody, r.Target.CustodyReason)
 	}
 	r.By("restarting a standby, unless another check already has")
-	restarted, done := standby.Any(ctx, r)
-	if !done {
-		var err error
-		if restarted, err = standby.RestartCounted(ctx, r, healthyStandbys(ctx, g, r)[0].Pod); err != nil {
+	restarts := standby.All(ctx, r)
+	if len(restarts) == 0 {
+		own, err := standby.RestartCounted(ctx, r, healthyStandbys(ctx, g, r)[0].Pod)
+		if err != nil {
 			return err
 		}
+		restarts = append(restarts, own)
 	}
+	restarted := restarts[0]
 
 	r.By("comparing the secret versions before and after the restart")
 	conformance.Prepare(restarted.Uncounted)
@@ -69,10 +70,8 @@ func haveSameVersions(pod string, before map[string]int) OmegaMatcher {
 		if len(before) == 0 {
 			return fmt.Errorf("the key store had no secrets before pod %s was restarted, so its bootstrap cannot be shown to be idempotent", pod)
 		}
-		names := maps.Clone(before)
-		maps.Copy(names, after)
 		var changed []string
-		for _, name := range slices.Sorted(maps.Keys(names)) {
+		for _, name := range sets.List(sets.KeySet(before).Union(sets.KeySet(after))) {
 			if before[name] != after[name] {
 				changed = append(changed, fmt.Sprintf("%s went from %d to %d versions", name, before[name], after[name]))
 			}

@@ -137,17 +137,11 @@ func stateIn(line string) string {
 	if start < 0 {
 		return ""
 	}
-	var entry struct {
-		Message string `json:"msg"`
-	}
-	if json.Unmarshal([]byte(line[start:]), &entry) != nil {
+	var entry struct{ Msg string }
+	if json.Unmarshal([]byte(line[start:]), &entry) != nil || !strings.HasPrefix(entry.Msg, "state ") {
 		return ""
 	}
-	state, found := strings.CutPrefix(entry.Message, "state ")
-	if !found {
-		return ""
-	}
-	return state
+	return strings.TrimPrefix(entry.Msg, "state ")
 }
 
 // initializeOnlyOrdinalZero verifies that only ordinal 0 attempted initialization. It reports errNoEvidence if a sidecar

@@ -109,14 +109,10 @@ func (v *rootVersion) try(ctx context.Context, reader versionReader, name string
 	}
 	defer secret.Payload.Wipe()
 	fields, err := lookupSelf(ctx, client, secret.Payload)
-	v.lookedUp = err == nil || errors.Is(err, errTokenRefused)
-	if errors.Is(err, errTokenRefused) {
-		return nil
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errTokenRefused) {
 		return fmt.Errorf("looking up the token in version %s of %s: %w", v.version, name, err)
 	}
-	v.alive, v.policies = true, walk.Strings(fields["policies"])
+	v.lookedUp, v.alive, v.policies = true, err == nil, walk.Strings(fields["policies"])
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
@@ -66,9 +67,9 @@ var _ = conformance.Assert(boot08, conformance.Conformance, func(ctx ginkgo.Spec
 		}
 	}
 	switch {
-	case walk.Denied(err) && (r.Target.HasToken() || r.Target.ReadsOnly()): // a skipped check would let an audit pass without any access to Vault
+	case target.Denied(err) && (r.Target.HasToken() || r.Target.ReadsOnly()): // a skipped check would let an audit pass without any access to Vault
 		return r.Inconclusive("cannot list the tokens of this Vault, so pass a token with the policy in deploy/audit/policy.hcl: %v", err)
-	case walk.Denied(err):
+	case target.Denied(err):
 		return r.Skip("cannot list the tokens of this Vault: %v", err)
 	}
 	conformance.Prepare(err)

@@ -177,24 +177,22 @@ func (v *accessTest) negative(ctx context.Context, t *target.Target) ([]try, err
 		if err != nil {
 			return nil, err
 		}
+		defer client.Close()
 		for _, secret := range v.secrets {
-			one, err := v.try(ctx, client, secret)
+			one, err := v.try(ctx, client, a, secret)
 			if err != nil {
-				client.Close()
 				return nil, fmt.Errorf("as %s: %w", a, err)
 			}
-			one.account = a
 			tries = append(tries, one)
 		}
-		client.Close()
 	}
 	return tries, nil
 }
 
-func (v *accessTest) try(ctx context.Context, client *custody.Client, secret string) (try, error) {
+func (v *accessTest) try(ctx context.Context, client *custody.Client, a account, secret string) (try, error) {
 	got, err := client.ReadVersion(ctx, secret, "latest")
 	got.Payload.Wipe()
-	one := try{secret: secret, code: status.Code(err)}
+	one := try{account: a, secret: secret, code: status.Code(err)}
 	if err != nil && one.code == codes.Unknown {
 		return one, err // not a response from the key store
 	}

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -50,19 +51,9 @@ func covers(condition, secret string) (bool, error) {
 		return true, nil
 	}
 	names := limit.FindAllStringSubmatch(condition, -1)
-	rest := strings.Map(func(r rune) rune {
-		if strings.ContainsRune(" \t\n()|", r) {
-			return -1
-		}
-		return r
-	}, limit.ReplaceAllString(condition, ""))
+	rest := strings.Trim(limit.ReplaceAllString(condition, ""), " \t\n()|")
 	if len(names) == 0 || rest != "" {
 		return false, fmt.Errorf("unsupported IAM condition %q: write it as resource.name.startsWith(\"projects/NUMBER/secrets/PREFIX-\")", condition)
 	}
-	for _, name := range names {
-		if strings.HasPrefix(secret, name[1]) {
-			return true, nil
-		}
-	}
-	return false, nil
+	return slices.ContainsFunc(names, func(name []string) bool { return strings.HasPrefix(secret, name[1]) }), nil
 }

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 
@@ -103,7 +104,7 @@ func (v *accessTest) readPolicies(ctx context.Context, accounts []grantee) (*iam
 	if err := v.query(ctx, projectsHost, projectsCall, "resource", project, &iampb.GetIamPolicyRequest{Resource: project, Options: options}, p.project); err != nil {
 		return nil, fmt.Errorf("reading the IAM policy of %s (roles/browser allows this): %w", project, err)
 	}
-	for _, policy := range p.all() {
+	for _, policy := range slices.AppendSeq([]*iampb.Policy{p.project}, maps.Values(p.secrets)) {
 		for _, b := range policy.GetBindings() {
 			given := slices.ContainsFunc(accounts, func(a grantee) bool { return slices.ContainsFunc(b.GetMembers(), a.is) })
 			if _, known := p.roles[b.GetRole()]; known || !given {
@@ -129,16 +130,8 @@ func (v *accessTest) query(ctx context.Context, host, call, field, value string,
 	return conn.Invoke(metadata.AppendToOutgoingContext(ctx, "x-goog-request-params", field+"="+url.QueryEscape(value)), call, request, answer)
 }
 
-func (p *iamPolicies) all() []*iampb.Policy {
-	all := []*iampb.Policy{p.project}
-	for _, policy := range p.secrets {
-		all = append(all, policy)
-	}
-	return all
-}
-
-// granted returns the permissions that the policies grant an account on a secret. The secret does not have to exist.
-func (p *iamPolicies) granted(who grantee, v *accessTest, secret string) ([]string, error) {
+// one derives from the policies the result of an account's attempt to read a secret, which does not have to exist.
+func (p *iamPolicies) one(who grantee, v *accessTest, secret string) (try, error) {
 	var has []string
 	for _, policy := range []*iampb.Policy{p.project, p.secrets[secret]} {
 		for _, b := range policy.GetBindings() {
@@ -153,24 +146,18 @@ func (p *iamPolicies) granted(who grantee, v *accessTest, secret string) ([]stri
 			}
 			applies, err := covers(b.GetCondition().GetExpression(), secret)
 			if err != nil {
-				return nil, fmt.Errorf("cannot determine whether %s is granted to %s on %s: %w", b.GetRole(), who, v.resource(secret), err)
+				return try{}, fmt.Errorf("cannot determine whether %s is granted to %s on %s: %w", b.GetRole(), who, v.resource(secret), err)
 			}
 			if applies {
 				has = append(has, gives...)
 			}
 		}
 	}
-	return has, nil
-}
-
-// one derives from the policies the result of an account's attempt to read a secret.
-func (p *iamPolicies) one(who grantee, v *accessTest, secret string) (try, error) {
-	got, err := p.granted(who, v, secret)
 	code := codes.PermissionDenied
-	if slices.Contains(got, accessPermission) {
+	if slices.Contains(has, accessPermission) {
 		code = codes.OK
 	}
-	return try{account: who.account, secret: secret, code: code, granted: got}, err
+	return try{account: who.account, secret: secret, code: code, granted: has}, nil
 }
 
 // tries derives the result for every secret and every account other than Vault's.

@@ -100,7 +100,8 @@ func TestPolicyEvaluationMatchesTheServer(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				got, err := p.granted(who, v, secret)
+				derived, err := p.one(who, v, secret)
+				got := derived.granted
 				slices.Sort(want)
 				slices.Sort(got)
 				if err != nil || !slices.Equal(got, want) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -105,15 +106,11 @@ func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (distu
 	d := disturbance{pod: pod}
 	watched, stop := context.WithTimeout(ctx, responseTimeout)
 	defer stop()
-	posting, endPosts := context.WithCancel(watched)
-	defer endPosts()
-	poster, closePoster, err := r.Target.Pod(ctx, pod)
+	endPosts, err := startPosting(watched, r.Target, pod, func() {})
 	if err != nil {
 		return d, r.ObservationError(err)
 	}
-	defer closePoster()
-	posts := make(chan []post, 1)
-	go func() { posts <- postBogus(posting, poster, func() {}) }()
+	defer endPosts()
 
 	kill, err := trial.Inject(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: pod})
 	if err != nil {
@@ -128,9 +125,7 @@ func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (distu
 		witnessed <- err
 	}()
 	observations, watchErr := r.Target.WatchSeal(watched, pod, fastPollInterval, func(l target.SealObservation) bool { return hit.Load() && l.Open() })
-	d.observations = observations
-	endPosts()
-	d.posts = <-posts
+	d.observations, d.posts = observations, endPosts()
 	if err := <-witnessed; err != nil {
 		return d, err
 	}
@@ -141,6 +136,22 @@ func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (distu
 		return d, r.ObservationError(watchErr)
 	}
 	return d, nil
+}
+
+// startPosting runs postBogus against a pod in the background. end stops it, and returns the responses.
+func startPosting(ctx context.Context, t *target.Target, pod string, reached func()) (end func() []post, _ error) {
+	client, closeClient, err := t.Pod(ctx, pod)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	posts := make(chan []post, 1)
+	go func() { posts <- postBogus(ctx, client, reached) }()
+	return sync.OnceValue(func() []post {
+		defer closeClient()
+		cancel()
+		return <-posts
+	}), nil
 }
 
 // postBogus submits invalid unseal keys until ctx is done. It calls reached for each key that reaches a sealed Vault.

@@ -73,22 +73,17 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	}
 	watched, stop := context.WithTimeout(ctx, responseTimeout)
 	defer stop()
-	posting, endPosts := context.WithCancel(watched)
-	defer endPosts()
-	poster, closePoster, err := r.Target.Pod(ctx, d.pod)
+	reached := make(chan struct{}, bogusFirst)
+	endPosts, err := startPosting(watched, r.Target, d.pod, func() {
+		select {
+		case reached <- struct{}{}:
+		default: // enough have been counted
+		}
+	})
 	if err != nil {
 		return d, r.ObservationError(err)
 	}
-	defer closePoster()
-	posts, reached := make(chan []post, 1), make(chan struct{}, bogusFirst)
-	go func() {
-		posts <- postBogus(posting, poster, func() {
-			select {
-			case reached <- struct{}{}:
-			default: // enough have been counted
-			}
-		})
-	}()
+	defer endPosts()
 	for i := range bogusFirst {
 		select {
 		case <-reached:
@@ -101,8 +96,7 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 		return d, err
 	}
 	observations, watchErr := r.Target.WatchSeal(watched, d.pod, fastPollInterval, target.SealObservation.Open)
-	endPosts()
-	d.observations, d.posts = observations, <-posts
+	d.observations, d.posts = observations, endPosts()
 	if ctx.Err() != nil {
 		return d, r.ObservationError(watchErr)
 	}

@@ -123,11 +123,7 @@ func containerLog(ctx context.Context, t *target.Target, pod, container string, 
 // hasLineWith reports whether one line of the log contains all the words, ignoring case.
 func hasLineWith(log string, words ...string) bool {
 	for line := range strings.Lines(strings.ToLower(log)) {
-		all := true
-		for _, w := range words {
-			all = all && strings.Contains(line, strings.ToLower(w))
-		}
-		if all {
+		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, strings.ToLower(w)) }) {
 			return true
 		}
 	}

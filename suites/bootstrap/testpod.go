@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -89,7 +90,7 @@ func (tw *testPod) makeStandalone(c *corev1.Container) {
 		testpod.SetEnv(c, corev1.EnvVar{Name: "VAULT_API_ADDR", Value: "https://127.0.0.1:8200"})
 		testpod.SetEnv(c, corev1.EnvVar{Name: "VAULT_CLUSTER_ADDR", Value: "https://127.0.0.1:8201"})
 	case tw.target.SidecarContainer:
-		c.Args = without(without(without(without(c.Args, "peers"), "fence"), "custody-prefix"), "snapshot-url")
+		c.Args = without(c.Args, "peers", "fence", "custody-prefix", "snapshot-url")
 		testpod.SetEnv(c, corev1.EnvVar{Name: "PEERS", Value: ""})
 		// A restore would mistake the test pod's snapshot for the real Vault's latest.
 		testpod.SetEnv(c, corev1.EnvVar{Name: "SNAPSHOT_URL", Value: ""})
@@ -99,12 +100,12 @@ func (tw *testPod) makeStandalone(c *corev1.Container) {
 	}
 }
 
-// without removes a flag from args, including its value if that is a separate argument.
-func without(args []string, name string) []string {
+// without removes flags from args, including a value that is a separate argument.
+func without(args []string, names ...string) []string {
 	var kept []string
 	for i := 0; i < len(args); i++ {
 		flag, _, joined := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
-		if !strings.HasPrefix(args[i], "-") || flag != name {
+		if !strings.HasPrefix(args[i], "-") || !slices.Contains(names, flag) {
 			kept = append(kept, args[i])
 			continue
 		}

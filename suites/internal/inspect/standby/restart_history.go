@@ -38,7 +38,7 @@ func restartsOf(ctx context.Context, r *conformance.Case) (*restarts, error) {
 }
 
 // RestartCounted is like Restart, and counts the key store's secret versions before and after the restart. Other
-// checks get the result from Any and All.
+// checks get the result from All.
 func RestartCounted(ctx context.Context, r *conformance.Case, pod corev1.Pod) (Restarted, error) {
 	all, err := restartsOf(ctx, r)
 	if err != nil {
@@ -90,14 +90,6 @@ func active(ctx context.Context, r *conformance.Case) (string, time.Time, error)
 		return "", time.Time{}, r.ObservationError(fmt.Errorf("reading sys/leader from pod %s: %w", now.Pod.Name, err))
 	}
 	return now.Pod.Name, leader.ActiveTime, nil
-}
-
-// Any returns the run's first standby restart, or false if there was none.
-func Any(ctx context.Context, r *conformance.Case) (Restarted, bool) {
-	if all := All(ctx, r); len(all) > 0 {
-		return all[0], true
-	}
-	return Restarted{}, false
 }
 
 // All returns the run's standby restarts.
