@@ -140,11 +140,7 @@ func cronJobSource(cronJob *batchv1.CronJob, jobs []*batchv1.Job) Source {
 	if started := cronJob.Status.LastScheduleTime; source.Failure == "" && started != nil && started.After(source.Succeeded) && len(cronJob.Status.Active) == 0 {
 		source.Caveat = fmt.Sprintf("no success is recorded for the Job of %s, which no longer exists", started.UTC().Format(time.RFC3339))
 	}
-	zone := ""
-	if cronJob.Spec.TimeZone != nil {
-		zone = *cronJob.Spec.TimeZone
-	}
-	source.Overdue = source.overdueBy(cronJob.Spec.Schedule, zone)
+	source.Overdue = source.overdueBy(cronJob.Spec.Schedule, *cmp.Or(cronJob.Spec.TimeZone, new("")))
 	return source
 }
 

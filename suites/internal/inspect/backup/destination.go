@@ -63,9 +63,6 @@ func isTransient(v corev1.VolumeSource) bool {
 
 // exports reports whether a pod mounts one of the claims, and may copy its files elsewhere.
 func exports(pod podspec.Pod, claims []string) bool {
-	mounts := slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-		return v.PersistentVolumeClaim != nil && slices.Contains(claims, v.PersistentVolumeClaim.ClaimName)
-	})
 	where, _ := localDestination(pod)
-	return mounts && where == ""
+	return mountsClaim(pod.Spec.Volumes, claims) && where == ""
 }

@@ -8,6 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
+
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 var (
@@ -79,9 +81,8 @@ func (v Vault) holdsData(backup volumeBackup) bool {
 		return spec.SourceNamespace == v.Namespace && slices.Contains(v.Claims, spec.SourcePVC)
 	}
 	return spec.Pod.Namespace == v.Namespace && slices.ContainsFunc(v.Pods, func(pod corev1.Pod) bool {
-		return pod.Name == spec.Pod.Name && slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool {
-			return volume.Name == spec.Volume && volume.PersistentVolumeClaim != nil && slices.Contains(v.Claims, volume.PersistentVolumeClaim.ClaimName)
-		})
+		volume := podspec.VolumeNamed(pod.Spec, spec.Volume)
+		return pod.Name == spec.Pod.Name && mountsClaim([]corev1.Volume{volume}, v.Claims)
 	})
 }
 

@@ -130,7 +130,7 @@ func (v Vault) backsUp(w workload) (ours bool, otherHost string) {
 				return storage == v.Storage && local && mentionsVault.MatchString(w.name+" "+w.commands+" "+w.settings), ""
 			}
 		}
-		if local && v.dataMountedBy(w) && (namedBackup(nil) || copyCall.MatchString(w.commands)) {
+		if local && mountsClaim(w.spec.Volumes, v.Claims) && (namedBackup(nil) || copyCall.MatchString(w.commands)) {
 			return true, ""
 		}
 		if !namedBackup(mentionsVault) && !(local && namedBackup(nil) && addressSetting.MatchString(w.settings)) {
@@ -143,9 +143,10 @@ func (v Vault) backsUp(w workload) (ours bool, otherHost string) {
 	return v.addressedBy(w)
 }
 
-func (v Vault) dataMountedBy(w workload) bool {
-	return slices.ContainsFunc(w.spec.Volumes, func(volume corev1.Volume) bool {
-		return volume.PersistentVolumeClaim != nil && slices.Contains(v.Claims, volume.PersistentVolumeClaim.ClaimName)
+// mountsClaim reports whether one of the volumes is one of the PVCs.
+func mountsClaim(volumes []corev1.Volume, claims []string) bool {
+	return slices.ContainsFunc(volumes, func(v corev1.Volume) bool {
+		return v.PersistentVolumeClaim != nil && slices.Contains(claims, v.PersistentVolumeClaim.ClaimName)
 	})
 }
 

@@ -84,7 +84,7 @@ func readMount(ctx context.Context, c *api.Client, path string) (Mount, error) {
 	m := Mount{Path: path}
 	config, err := c.Logical().ReadWithContext(ctx, "auth/"+path+"config")
 	switch {
-	case walk.Denied(err):
+	case target.Denied(err):
 		m.Denied = fmt.Errorf("%w to read auth/%sconfig", target.ErrNoPrivilege, path)
 		return m, nil
 	case err != nil:

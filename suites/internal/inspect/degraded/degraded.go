@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -61,18 +63,12 @@ func (k Kind) Of(env *fault.Env, vault *target.Target, pod corev1.Pod, lifetime 
 
 // dataFolder returns the mount path of a container's data volume, or "" if it has none.
 func dataFolder(pod corev1.Pod, container string) string {
-	claimed := false
-	for _, v := range pod.Spec.Volumes {
-		claimed = claimed || v.Name == dataVolume && v.PersistentVolumeClaim != nil
-	}
-	if !claimed {
+	if podspec.VolumeNamed(pod.Spec, dataVolume).PersistentVolumeClaim == nil {
 		return ""
 	}
-	for _, c := range pod.Spec.Containers {
-		for _, mount := range c.VolumeMounts {
-			if c.Name == container && mount.Name == dataVolume && mount.SubPath == "" {
-				return mount.MountPath
-			}
+	for _, mount := range kube.Container(pod.Spec, container).VolumeMounts {
+		if mount.Name == dataVolume && mount.SubPath == "" {
+			return mount.MountPath
 		}
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,11 +37,7 @@ func (r Reader) SecretIDs(ctx context.Context) (result assess.Result) {
 	})
 	result.Unchecked("AppRole secret IDs", err)
 	result.Cover(coverage)
-	var roles []string
-	for _, list := range lists {
-		roles = append(roles, list...)
-	}
-	result.Add(r.each(ctx, "AppRole roles", roles, maxAppRoles, r.secretIDsOf))
+	result.Add(r.each(ctx, "AppRole roles", slices.Concat(lists...), maxAppRoles, r.secretIDsOf))
 	return result
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
@@ -47,7 +48,7 @@ func (r Reader) pkiMount(ctx context.Context, mount string, settings *api.MountO
 	roles, coverage, err := r.pkiRoles(ctx, mount, settings)
 	result.Cover(coverage)
 	// A policy names each PKI mount. Until an issuer is about to expire, a missing one is not worth an inconclusive result.
-	denied := walk.Denied(err)
+	denied := target.Denied(err)
 	if denied { // Vault's response names neither the policy nor the fix
 		err = fmt.Errorf("the token may not read the mount's roles: repeat the PKI lines of the audit policy for it%.0w", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
@@ -36,7 +37,8 @@ func (r Reader) StoredCertificates(ctx context.Context) (result assess.Result, t
 	var sum atomic.Int64
 	result = r.each(ctx, "PKI mounts", mountsOf(mounts, "pki"), maxPerMount, func(ctx context.Context, path string) (assess.Result, error) {
 		result, count, err := r.storedIn(ctx, path, mounts[path])
-		if sum.Add(int64(count)); walk.Denied(err) { // this part only gives advice
+		sum.Add(int64(count))
+		if target.Denied(err) { // this part only gives advice
 			result.NotTested("cannot check how many certificates PKI mount %s stores: repeat the PKI lines of the audit policy for it", path)
 			return result, nil
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
@@ -42,9 +43,7 @@ func Tokens(tokens []walk.Token, status sidecar.Status, maxTTL time.Duration, no
 	for _, t := range tokens {
 		k := kindOf(t)
 		count[k]++
-		if t.Expires.After(newest[k]) {
-			newest[k] = t.Expires
-		}
+		newest[k] = timeline.Later(newest[k], t.Expires)
 	}
 	// The most urgent warnings come first, because the report shortens long lists.
 	slices.SortStableFunc(tokens, func(a, b walk.Token) int { return a.Expires.Compare(b.Expires) })

@@ -127,30 +127,23 @@ done`
 // manifest returns a pod that runs one lab experiment and exits. It needs only loopback networking, and no permissions.
 // Its run label lets the next run delete it if this run is killed.
 func manifest(r *conformance.Case, args []string, vault string, placement map[string]string) *corev1.Pod {
-	yes, no := true, false
-	user, grace, deadline := int64(65532), int64(1), int64(r.Check.Timeout.Seconds())
+	security := kube.RestrictedPod(new(int64(65532)))
+	security.FSGroup = security.RunAsUser
 	memory := resource.MustParse("1Gi")
 	// Request almost no CPU, so that the Vault under test takes priority.
 	requests := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("512Mi")}
-	restricted := &corev1.SecurityContext{
-		AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,
-		Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-	}
 	return &corev1.Pod{
 		GenerateName: "lab-",
 		Labels:       map[string]string{target.ManagedBy: target.ManagedByValue, target.NameLabel: "lab", target.RunLabel: r.ID},
 		Annotations:  kube.MustStay(),
 		Spec: corev1.PodSpec{
 			RestartPolicy:                 corev1.RestartPolicyNever,
-			ActiveDeadlineSeconds:         &deadline,
-			TerminationGracePeriodSeconds: &grace,
-			AutomountServiceAccountToken:  &no,
-			EnableServiceLinks:            &no,
+			ActiveDeadlineSeconds:         new(int64(r.Check.Timeout.Seconds())),
+			TerminationGracePeriodSeconds: new(int64(1)),
+			AutomountServiceAccountToken:  new(false),
+			EnableServiceLinks:            new(false),
 			NodeSelector:                  placement,
-			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot: &yes, RunAsUser: &user, RunAsGroup: &user, FSGroup: &user,
-				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
-			},
+			SecurityContext:               security,
 			Volumes: []corev1.Volume{
 				{Name: "work",
 					EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory, SizeLimit: &memory}},
@@ -162,7 +155,7 @@ func manifest(r *conformance.Case, args []string, vault string, placement map[st
 				Command:         []string{"/bin/sh", "-c", copyVault},
 				VolumeMounts:    []corev1.VolumeMount{{Name: "vault", MountPath: "/lab"}, {Name: "loader", MountPath: "/loader"}},
 				Resources:       corev1.ResourceRequirements{Requests: requests},
-				SecurityContext: restricted,
+				SecurityContext: kube.RestrictedContainer(),
 			}},
 			Containers: []corev1.Container{{
 				Name: "lab", Image: r.Image(image), ImagePullPolicy: kube.OwnPullPolicy(r.Registry),
@@ -175,7 +168,7 @@ func manifest(r *conformance.Case, args []string, vault string, placement map[st
 					Requests: requests,
 					Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("5Gi")},
 				},
-				SecurityContext: restricted,
+				SecurityContext: kube.RestrictedContainer(),
 			}},
 		},
 	}

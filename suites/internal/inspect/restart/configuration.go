@@ -19,7 +19,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 var unparsable = conformance.Cause{ID: "configuration-does-not-parse", Legacy: true}
@@ -28,7 +27,7 @@ var unparsable = conformance.Cause{ID: "configuration-does-not-parse", Legacy: t
 func ConfigLoads(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the configuration")
 	files, err := r.Target.ConfigFiles(ctx)
-	if err != nil && !walk.Denied(err) { // the comparison below warns about a missing permission
+	if err != nil && !target.Denied(err) { // the comparison below warns about a missing permission
 		return r.ObservationError(err)
 	}
 	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) })

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -117,12 +118,10 @@ func despiteReexec(ctx context.Context, request func() error) error {
 	if !errors.As(err, &failed) || failed.Timeout() {
 		return err
 	}
-	select {
-	case <-ctx.Done():
+	if timeline.Sleep(ctx, reexecDuration) != nil {
 		return err
-	case <-time.After(reexecDuration):
-		return request()
 	}
+	return request()
 }
 
 func get(ctx context.Context, t *target.Target, pod string, port int, path string) ([]byte, error) {

@@ -25,35 +25,31 @@ func Connected(ctx context.Context, t *target.Target, states []target.PodState) 
 		if s.IsSelf || !s.Unsealed() {
 			continue
 		}
-		health, leader, err := readStatus(ctx, t, s.Pod.Name)
-		if err != nil {
-			return err
-		}
-		if err := connected(s.Pod.Name, health, leader); err != nil {
+		if err := checkConnected(ctx, t, s.Pod.Name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// readStatus reads sys/health and sys/leader from a standby.
-func readStatus(ctx context.Context, t *target.Target, pod string) (*api.HealthResponse, *api.LeaderResponse, error) {
+// checkConnected reads and evaluates sys/health and sys/leader of a standby.
+func checkConnected(ctx context.Context, t *target.Target, pod string) error {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	client, done, err := t.Pod(ctx, pod)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	defer done()
 	health, err := client.Sys().HealthWithContext(ctx)
 	if err != nil {
-		return nil, nil, fmt.Errorf("reading sys/health from standby %s: %w", pod, err)
+		return fmt.Errorf("reading sys/health from standby %s: %w", pod, err)
 	}
 	leader, err := client.Sys().LeaderWithContext(ctx)
 	if err != nil {
-		return nil, nil, fmt.Errorf("reading sys/leader from standby %s: %w", pod, err)
+		return fmt.Errorf("reading sys/leader from standby %s: %w", pod, err)
 	}
-	return health, leader, nil
+	return connected(pod, health, leader)
 }
 
 // Lost is the error for a standby that reports that it is disconnected or removed.

@@ -72,10 +72,7 @@ func notRunningReason(pod *corev1.Pod) string {
 		}
 	}
 	for _, c := range pod.Status.ContainerStatuses {
-		ended := c.State.Terminated
-		if ended == nil {
-			ended = c.LastTerminationState.Terminated
-		}
+		ended := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 		switch {
 		case c.State.Running != nil:
 		case ended != nil:
@@ -166,15 +163,15 @@ func explain(ctx context.Context, t *target.Target, name, exit string) string {
 	}
 	why := notRunningReason(pod)
 	if why == "" {
-		if seal := stillSealed(ctx, t, name); seal != nil {
+		seal, err := t.SealStatus(ctx, name)
+		if err == nil && seal.Initialized && seal.Sealed {
 			who, _ := t.Unsealer(ctx)
 			return sealedReason(seal, who, exit)
 		}
 	}
 	why = strings.Trim(why+"; "+exit, "; ")
 	return reason(why, relevantLog(pod, t.Container, func(previous bool) string {
-		lines := int64(lastLines)
-		options := &corev1.PodLogOptions{Container: t.Container, TailLines: &lines, Previous: previous}
+		options := &corev1.PodLogOptions{Container: t.Container, TailLines: new(int64(lastLines)), Previous: previous}
 		log, _ := kube.ReadLog(ctx, t.Client, t.Namespace, name, options, maxLogBytes) // the status alone is a diagnosis
 		return log
 	}))
@@ -200,15 +197,6 @@ func relevantLog(pod *corev1.Pod, container string, read func(previous bool) str
 func hasRemediation(log string) bool {
 	_, remediation := diagnoseLog(log)
 	return remediation != ""
-}
-
-// stillSealed returns the seal status of a pod whose Vault responds and is initialized but sealed; nil for any other.
-func stillSealed(ctx context.Context, t *target.Target, name string) *api.SealStatusResponse {
-	seal, err := t.SealStatus(ctx, name)
-	if err != nil || !seal.Initialized || !seal.Sealed {
-		return nil
-	}
-	return seal
 }
 
 // sealedReason describes a pod that stays sealed. who names the unsealer, and is empty if that is unknown.

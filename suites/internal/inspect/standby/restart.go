@@ -101,8 +101,9 @@ func back(ctx context.Context, r *conformance.Case, k *sealTimer, within, left t
 		if missing == nil {
 			return Connected(ctx, t, states)
 		}
-		if err := ended(ctx, t, k); err != nil {
-			return err
+		pod, err := t.Client.CoreV1().Pods(t.Namespace).Get(ctx, k.Pod, metav1.GetOptions{})
+		if err == nil && crashLoops(pod, k.restarts) { // the pod may not exist yet
+			return errCrashLoop
 		}
 		if !k.since.IsZero() && k.For > left {
 			return ErrLeft
@@ -125,18 +126,6 @@ func notRecoveredError(pod string, after time.Duration, missing error, why strin
 
 // errCrashLoop ends the wait for a pod.
 var errCrashLoop = errors.New("the pod fails to start")
-
-// ended returns errCrashLoop if a container of the pod is in a crash loop.
-func ended(ctx context.Context, t *target.Target, k *sealTimer) error {
-	pod, err := t.Client.CoreV1().Pods(t.Namespace).Get(ctx, k.Pod, metav1.GetOptions{})
-	if err != nil {
-		return nil // the pod may not exist yet
-	}
-	if crashLoops(pod, k.restarts) {
-		return errCrashLoop
-	}
-	return nil
-}
 
 // await polls until observe succeeds or fails permanently. On timeout, it returns the last error of observe.
 func await(ctx context.Context, r *conformance.Case, within, every time.Duration, observe func(context.Context) error) error {

@@ -25,7 +25,6 @@ type Token struct {
 	Role string
 	// Policies includes the policies from the token's identity.
 	Policies []string
-	Meta     map[string]string
 	// Expires is zero for a token that never expires. LastRenewed is zero for one that was never renewed.
 	Created, Expires, LastRenewed time.Time
 	// CreationTTL is the TTL at creation. ExplicitMaxTTL and Period are 0 if the token has none.
@@ -138,12 +137,6 @@ func parseToken(data Fields) Token {
 	}
 	if at := data.Number("creation_time"); at > 0 {
 		token.Created = time.Unix(at, 0).UTC()
-	}
-	if meta := data.Object("meta"); len(meta) > 0 {
-		token.Meta = make(map[string]string, len(meta))
-		for key, value := range meta {
-			token.Meta[key], _ = value.(string)
-		}
 	}
 	return token
 }

@@ -116,7 +116,7 @@ func TestLookupsWithARealVault(t *testing.T) {
 		}
 		return secret.Auth
 	}
-	app := create(api.TokenCreateRequest{Policies: []string{"app"}, TTL: "1h", DisplayName: "app", Renewable: new(false), Metadata: map[string]string{"team": "web"}})
+	app := create(api.TokenCreateRequest{Policies: []string{"app"}, TTL: "1h", DisplayName: "app", Renewable: new(false)})
 	revoked := create(api.TokenCreateRequest{Policies: []string{"app"}, TTL: "1h"})
 	paths, _, err := Leases(t.Context(), root, seeded(1), "auth/")
 	if err != nil || len(paths) != 1 || paths[0].Path != "auth/token/create" || len(paths[0].IDs) != 2 {
@@ -130,7 +130,7 @@ func TestLookupsWithARealVault(t *testing.T) {
 	if err != nil || len(tokens) != 1 || coverage.Checked != 2 {
 		t.Fatalf("got %+v of %s (%v), want only the valid token", tokens, coverage, err)
 	}
-	if got := tokens[0]; got.DisplayName != "token-app" || got.Renewable || got.Root() || got.CreationTTL != time.Hour || !got.Expires.After(got.Created) || got.Meta["team"] != "web" {
+	if got := tokens[0]; got.DisplayName != "token-app" || got.Renewable || got.Root() || got.CreationTTL != time.Hour || !got.Expires.After(got.Created) {
 		t.Errorf("got %+v, want the settings of the token", got)
 	}
 	leases, _, err := LookupLeases(t.Context(), root, seeded(1), "leases", append(paths[0].IDs, "auth/token/create/gone"), MaxLeases)
