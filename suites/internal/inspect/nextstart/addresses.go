@@ -32,11 +32,7 @@ var reference = regexp.MustCompile(`\$\{(\w+)\}|\$([A-Za-z_]\w*)|\$\(\w+\)|\b(HO
 // Addresses returns the addresses that a pod advertises at its next start, from a variable or else from the files.
 // inManifests means that a GitOps tool may still substitute a placeholder.
 func (s *Start) Addresses(pod corev1.Pod, inManifests bool) (all []Address) {
-	var variables []corev1.EnvVar
-	for _, v := range s.Variables(s.Vault()) {
-		variables = append(variables, v.EnvVar)
-	}
-	values := ExpandVariables(variables, map[string]string{
+	values := ExpandVariables(envVars(s.Variables(s.Vault())), map[string]string{
 		"metadata.name": pod.Name, "metadata.namespace": pod.Namespace, "spec.nodeName": pod.Spec.NodeName,
 		"status.podIP": pod.Status.PodIP, "status.hostIP": pod.Status.HostIP,
 	})

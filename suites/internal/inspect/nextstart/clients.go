@@ -78,7 +78,7 @@ func (s *Start) Rejects(c Cluster, traits target.Traits, l vaulthcl.Listener, cl
 func (s *Start) CheckClients(ctx context.Context, t *target.Target, traits target.Traits, clients []Client) (r Report) {
 	c, live, next := NewCluster(ctx, t.Client, t.Namespace), NotRunning(traits), s.stanzas()
 	listeners, known := tcpListeners(next.Listeners)
-	redirect := s.advertised(next, s.pods()[0], apiAddrVariable, "api_addr").value
+	redirect := s.advertised(next, s.pods()[0], "api_addr").value
 	for _, client := range clients {
 		loopback := client.Local && vaulthcl.IsLoopback(client.Host)
 		// A proxy in the pod may change the scheme, and a route may lead to another listener.

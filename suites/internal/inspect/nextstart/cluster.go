@@ -41,10 +41,7 @@ func NewCluster(ctx context.Context, client kubernetes.Interface, namespace stri
 			if services[namespace] == nil {
 				services[namespace] = sync.OnceValues(func() ([]corev1.Service, error) {
 					list, err := core.Services(namespace).List(ctx, metav1.ListOptions{})
-					if err != nil {
-						return nil, err
-					}
-					return list.Items, nil
+					return list.Items, err
 				})
 			}
 			return services[namespace]()
@@ -62,17 +59,11 @@ func NewCluster(ctx context.Context, client kubernetes.Interface, namespace stri
 		},
 		storageClasses: func() ([]storagev1.StorageClass, error) {
 			list, err := client.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
-			if err != nil {
-				return nil, err
-			}
-			return list.Items, nil
+			return list.Items, err
 		},
 		quotas: func() ([]corev1.ResourceQuota, error) {
 			list, err := core.ResourceQuotas(namespace).List(ctx, metav1.ListOptions{})
-			if err != nil {
-				return nil, err
-			}
-			return list.Items, nil
+			return list.Items, err
 		},
 		certificates: sync.OnceValue(func() map[string]certificateRequest { return requestedCertificates(ctx, client, namespace) }),
 		dryRun: func(pod corev1.Pod) error {

@@ -55,10 +55,8 @@ func (c certificateRequest) lacks(name string) error {
 		return nil
 	}
 	leaf := x509.Certificate{DNSNames: append([]string{c.Spec.CommonName}, c.Spec.DNSNames...)}
-	for _, pattern := range leaf.DNSNames {
-		if !podspec.Literal(pattern) { // a GitOps tool fills it in
-			return nil
-		}
+	if slices.ContainsFunc(leaf.DNSNames, func(pattern string) bool { return !podspec.Literal(pattern) }) {
+		return nil // a GitOps tool fills it in
 	}
 	for _, address := range c.Spec.IPAddresses {
 		leaf.IPAddresses = append(leaf.IPAddresses, net.ParseIP(address))

@@ -2,6 +2,7 @@ package nextstart
 
 import (
 	"cmp"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -98,7 +99,7 @@ func (s *Start) embedsCredential(value string) bool {
 
 func (s *Start) checkStanzaCredentials(r *Report, blocks vaulthcl.Blocks) {
 	for _, b := range blocks {
-		for _, name := range sortedNames(b.Attributes) {
+		for _, name := range slices.Sorted(maps.Keys(b.Attributes)) {
 			value, named := b.Attributes[name], slices.Contains(CredentialSettings, name) || b.Type == "aead" && name == "key"
 			if named && s.isCredential(value) || s.embedsCredential(value) || credentialFile.MatchString(value) {
 				r.failFor(plainCredential.Of(cmp.Or(b.Type, b.Name)+"/"+name).With(b.Name), Credentials, b.File.Name, "%s of %s has a credential in plain text, which anyone who can read the manifests can use", name, b)

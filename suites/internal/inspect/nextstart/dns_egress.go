@@ -1,6 +1,7 @@
 package nextstart
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -47,9 +48,6 @@ func mayBeDNSPort(p networkingv1.NetworkPolicyPort) bool {
 	if p.Port == nil || p.Port.Type == intstr.String { // a named port may have any number
 		return true
 	}
-	first, last := p.Port.IntVal, p.Port.IntVal
-	if p.EndPort != nil {
-		last = *p.EndPort
-	}
+	first, last := p.Port.IntVal, *cmp.Or(p.EndPort, &p.Port.IntVal)
 	return first <= dnsPort && dnsPort <= last || first <= OpenShiftDNSPort && OpenShiftDNSPort <= last
 }

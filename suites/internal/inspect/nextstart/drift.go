@@ -79,8 +79,6 @@ func (s *Start) checkVariableDrift(r *Report, current *running, warn func(string
 	}
 }
 
-func sortedNames(b vaulthcl.Attributes) []string { return slices.Sorted(maps.Keys(b)) }
-
 // flatten returns all settings under names such as `listener "tcp".address`. It omits nested blocks and disabled
 // seals.
 func flatten(all stanzas) vaulthcl.Attributes {

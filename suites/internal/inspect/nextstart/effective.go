@@ -81,11 +81,14 @@ func ExpandVariables(variables []corev1.EnvVar, fields map[string]string) map[st
 
 // environmentOf is like expand for a container, including the variables from objects.
 func environmentOf(from *podspec.Pod, c corev1.Container, pod corev1.Pod) map[string]string {
-	var variables []corev1.EnvVar
-	for _, v := range from.Variables(c) {
-		variables = append(variables, v.EnvVar)
+	return expand(envVars(from.Variables(c)), pod)
+}
+
+func envVars(variables []podspec.Variable) (all []corev1.EnvVar) {
+	for _, v := range variables {
+		all = append(all, v.EnvVar)
 	}
-	return expand(variables, pod)
+	return all
 }
 
 // changesWithPod reports whether an expanded value differs after a pod is recreated.

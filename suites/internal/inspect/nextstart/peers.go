@@ -50,12 +50,12 @@ func (s *Start) AdvertisesPodName() (bool, error) {
 		return false, nil
 	}
 	next, pod := s.stanzas(), s.pods()[0]
-	address := s.advertised(next, pod, clusterAddrVariable, "cluster_addr")
+	address := s.advertised(next, pod, "cluster_addr")
 	if address.known && address.value == "" {
 		if next.incomplete != nil {
 			return false, next.incomplete
 		}
-		address = s.advertised(next, pod, apiAddrVariable, "api_addr")
+		address = s.advertised(next, pod, "api_addr")
 	}
 	if !address.known {
 		return false, errors.New("the cluster address is set at startup, or cannot be read")
@@ -68,7 +68,7 @@ func (s *Start) AdvertisesPodName() (bool, error) {
 func (s *Start) checkPeerIdentity(r *Report, next stanzas, live *Running, isRaft bool) {
 	owners := map[string]string{}
 	for _, pod := range s.pods() {
-		address := s.advertised(next, pod, clusterAddrVariable, "cluster_addr")
+		address := s.advertised(next, pod, "cluster_addr")
 		other, taken := owners[address.value]
 		switch isIP := strings.Contains(address.value, podIP); {
 		case address.value == "" && next.incomplete != nil:
@@ -93,14 +93,14 @@ var namesActive = regexp.MustCompile(`active|leader|primary`)
 // checkSharedAddress reports a cluster address that all pods advertise, with storage other than Raft. Standbys forward
 // requests to that address, so it must lead only to the active pod.
 func (s *Start) checkSharedAddress(r *Report, c Cluster, next stanzas, live *Running) {
-	pods, variable, setting := s.pods(), clusterAddrVariable, "cluster_addr"
+	pods, setting := s.pods(), "cluster_addr"
 	lock, _ := next.lockStorage()
-	if own := s.advertised(next, pods[0], variable, setting); own.known && own.value == "" && next.incomplete == nil && !lock.Has(setting) {
-		variable, setting = apiAddrVariable, "api_addr"
+	if own := s.advertised(next, pods[0], setting); own.known && own.value == "" && next.incomplete == nil && !lock.Has(setting) {
+		setting = "api_addr"
 	}
-	address := s.advertised(next, pods[0], variable, setting)
+	address := s.advertised(next, pods[0], setting)
 	u := ParseEndpoint(address.value)
-	if !address.known || u == nil || address != s.advertised(next, pods[1], variable, setting) ||
+	if !address.known || u == nil || address != s.advertised(next, pods[1], setting) ||
 		strings.Contains(address.value, podIP) || strings.Contains(address.value, generatedName) {
 		return
 	}
@@ -130,10 +130,10 @@ func legacyIfVariable(cause conformance.Cause, address effective) conformance.Ca
 	return cause
 }
 
-// advertised returns an address of a pod. An IP address that is known only at startup is podIP.
-func (s *Start) advertised(next stanzas, pod corev1.Pod, variable, setting string) effective {
+// advertised returns api_addr or cluster_addr of a pod. An IP address that is known only at startup is podIP.
+func (s *Start) advertised(next stanzas, pod corev1.Pod, setting string) effective {
 	inFile, file := next.Setting(setting)
-	address := s.nextValue(pod, &running{err: errNotRunning}, variable, inFile, file)
+	address := s.nextValue(pod, &running{err: errNotRunning}, overrides[setting].variables[0], inFile, file)
 	switch fromFile := inFile != "" && address.where == file.Name; {
 	case ipPlaceholder.MatchString(address.value) && !strings.Contains(address.value, "$("):
 		scheme, _, _ := strings.Cut(address.value, "://")
@@ -162,7 +162,7 @@ func redacted(address string) string {
 // checkPeerAddress follows the cluster address of a pod. Without Raft, any Service may be used, because standbys only
 // connect to the active pod.
 func (s *Start) checkPeerAddress(r *Report, c Cluster, next stanzas, live *Running, pod corev1.Pod, isRaft bool) {
-	address := s.advertised(next, pod, clusterAddrVariable, "cluster_addr")
+	address := s.advertised(next, pod, "cluster_addr")
 	u, err := url.Parse(address.value)
 	if !address.known || err != nil || u.Port() == "" || u.Hostname() == podIP {
 		return // OPS-17 reports the syntax
@@ -225,7 +225,7 @@ func (s *Start) proxied(live *Running) bool {
 // checkAPIAddress verifies the address to which standbys redirect clients, if it leads to a listener of the pods.
 func (s *Start) checkAPIAddress(r *Report, c Cluster, next stanzas, live *Running) {
 	pod := s.pods()[s.workload.replicas-1]
-	address := s.advertised(next, pod, apiAddrVariable, "api_addr")
+	address := s.advertised(next, pod, "api_addr")
 	u, err := url.Parse(address.value)
 	if !address.known || err != nil || u.Port() == "" || s.proxied(live) {
 		return

@@ -146,7 +146,7 @@ func (s *Start) checkAddressSettings(r *Report, next stanzas, current running) {
 		r.failFor(missingSetting.Of("api_addr"), Settings, lock.File.Name, "sets neither api_addr nor %s, which %s requires, so Vault would not start", apiAddrVariable, lock)
 	}
 	if pods := s.pods(); len(pods) > 0 && lock.Type == raft {
-		api, cluster := s.advertised(next, pods[0], apiAddrVariable, "api_addr"), s.advertised(next, pods[0], clusterAddrVariable, "cluster_addr")
+		api, cluster := s.advertised(next, pods[0], "api_addr"), s.advertised(next, pods[0], "cluster_addr")
 		if api.known && cluster.known && api.value != "" && api.value == cluster.value {
 			r.failFor(conflict.Of("cluster_addr"), Settings, cluster.where, "cluster_addr is the same as api_addr, so Vault would not start: use the cluster port, usually 8201")
 		}

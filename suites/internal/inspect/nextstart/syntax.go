@@ -3,7 +3,6 @@ package nextstart
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"k8s.io/apimachinery/pkg/util/version"
@@ -40,14 +39,9 @@ var (
 // FirstToRejectDuplicates returns the first version of Vault that does not start with a duplicate setting, given the
 // variables of this pod. If AllowDuplicatesVariable is set but its value is unknown, it counts as true.
 func (s *Start) FirstToRejectDuplicates() *version.Version {
-	for _, v := range slices.Backward(s.Variables(s.Vault())) {
-		if v.Name != AllowDuplicatesVariable {
-			continue
-		}
-		if allowed, _ := strconv.ParseBool(v.Value); allowed || v.Err != nil || v.ValueFrom != nil {
-			return rejectsDuplicatesAlways
-		}
-		break
+	v := s.Environment(s.Vault())[AllowDuplicatesVariable]
+	if allowed, _ := strconv.ParseBool(v.Value); allowed || v.Err != nil || v.ValueFrom != nil {
+		return rejectsDuplicatesAlways
 	}
 	return rejectsDuplicatesByDefault
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
@@ -123,5 +122,5 @@ func checkValidity(r *Report, f podspec.File, leaf *x509.Certificate, now time.T
 
 // failTLSFile is like fail. Each file is accepted separately.
 func (r *Report) failTLSFile(cause string, f podspec.File, format string, args ...any) {
-	r.failFor(conformance.Cause{ID: cause, Legacy: true, Detail: f.Path}, TLS, f.Name(), format, args...)
+	r.failWith(cause, f.Path, TLS, f.Name(), format, args...)
 }

@@ -176,7 +176,7 @@ func (t *transition) checkNodeID(pod corev1.Pod) {
 
 // checkStoredAddress verifies that the old cluster address still leads to a pod.
 func (t *transition) checkStoredAddress(pod corev1.Pod) {
-	address := t.old.advertised(t.old.config, pod, clusterAddrVariable, "cluster_addr")
+	address := t.old.advertised(t.old.config, pod, "cluster_addr")
 	u := ParseEndpoint(address.value)
 	if !address.known || u == nil {
 		return

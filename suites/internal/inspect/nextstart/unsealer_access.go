@@ -75,12 +75,7 @@ func (all *Unsealers) denied(ctx context.Context, r *Report, u *Unsealer, c core
 	}
 	account := cmp.Or(u.pod.Spec.ServiceAccountName, "default")
 	for _, resource.Verb = range verbs {
-		review, err := all.target.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
-			Spec: authorizationv1.SubjectAccessReviewSpec{
-				User:   "system:serviceaccount:" + u.pod.Namespace + ":" + account,
-				Groups: kube.ServiceAccountGroups(u.pod.Namespace), ResourceAttributes: &resource,
-			},
-		}, metav1.CreateOptions{})
+		review, err := kube.ReviewAccess(ctx, all.target.Client, u.pod.Namespace, account, resource)
 		if err != nil {
 			r.optional("the permissions of the unsealer", "create subjectaccessreviews", err)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 )
@@ -199,8 +200,8 @@ func (all *Unsealers) podObstacles(ctx context.Context, r *Report, u *Unsealer) 
 	var found []obstacle
 	var completed time.Time
 	for _, pod := range list.Items {
-		if pod.Status.Phase == corev1.PodSucceeded && pod.CreationTimestamp.After(completed) {
-			completed = pod.CreationTimestamp.Time
+		if pod.Status.Phase == corev1.PodSucceeded {
+			completed = timeline.Later(completed, pod.CreationTimestamp.Time)
 		}
 	}
 	for _, pod := range list.Items {
