@@ -16,24 +16,10 @@ const mostNamed = 5
 // summary describes many connections concisely. It groups the ports of the Vault pods, and uses one clause for probe
 // pods that reached the same destinations.
 func summary(all []found) string {
-	var probePods, clauses []string
-	byProbePod := map[string][]found{}
-	for _, f := range all {
-		if byProbePod[f.probePod] == nil {
-			probePods = append(probePods, f.probePod)
-		}
-		byProbePod[f.probePod] = append(byProbePod[f.probePod], f)
-	}
-	from := map[string][]string{} // probe pods, by the destinations that they reached
-	for _, probePod := range probePods {
-		to := places(byProbePod[probePod])
-		if from[to] == nil {
-			clauses = append(clauses, to)
-		}
-		from[to] = append(from[to], probePod)
-	}
-	for i, to := range clauses {
-		clauses[i] = "from " + enumerate(from[to]) + " to " + to
+	var clauses []string
+	byProbePod := groupBy(all, func(f found) string { return f.probePod })
+	for _, same := range groupBy(byProbePod, func(g group[found]) string { return places(g.items) }) {
+		clauses = append(clauses, "from "+enumerate(keysOf(same.items))+" to "+same.key)
 	}
 	return strings.Join(clauses, "; ")
 }
@@ -49,22 +35,10 @@ func places(endpoints []found) string {
 		}
 		others = append(others, fmt.Sprintf("%s (%s)", f.to, f.address))
 	}
-	var groups []string
-	ports := map[string][]string{} // by the pods that have them
-	for _, port := range slices.Sorted(maps.Keys(pods)) {
-		of := "of " + enumerate(pods[port])
-		if ports[of] == nil {
-			groups = append(groups, of)
-		}
-		ports[of] = append(ports[of], port)
-	}
 	var words []string
-	for _, of := range groups {
-		word := "port "
-		if len(ports[of]) > 1 {
-			word = "ports "
-		}
-		words = append(words, word+enumerate(ports[of])+" "+of)
+	podsOn := func(port string) string { return enumerate(pods[port]) }
+	for _, ports := range groupBy(slices.Sorted(maps.Keys(pods)), podsOn) {
+		words = append(words, english.Plural(len(ports.items), "port ", "ports ")+enumerate(ports.items)+" of "+ports.key)
 	}
 	return enumerate(append(words, others...))
 }
@@ -76,3 +50,32 @@ func enumerate(words []string) string {
 	}
 	return english.List(words)
 }
+
+// group has the items with the same key.
+type group[T any] struct {
+	key   string
+	items []T
+}
+
+// groupBy returns the groups in the order of their first items, so that a message is the same in every run.
+func groupBy[T any](items []T, key func(T) string) (groups []group[T]) {
+	index := map[string]int{}
+	for _, item := range items {
+		k := key(item)
+		if _, known := index[k]; !known {
+			index[k], groups = len(groups), append(groups, group[T]{key: k})
+		}
+		groups[index[k]].items = append(groups[index[k]].items, item)
+	}
+	return groups
+}
+
+func keysOf[T any](groups []group[T]) (keys []string) {
+	for _, g := range groups {
+		keys = append(keys, g.key)
+	}
+	return keys
+}
+
+// distinct returns the keys of the items without repetitions, in the order of the items.
+func distinct[T any](items []T, key func(T) string) []string { return keysOf(groupBy(items, key)) }

@@ -239,13 +239,8 @@ func countRefused(decisions []admissionDecision) (n int) {
 
 // refusals lists the distinct reasons for rejecting the pods that must be rejected.
 func refusals(decisions []admissionDecision) string {
-	var words []string
-	for _, r := range decisions {
-		if !r.admit && !slices.Contains(words, r.refusal) {
-			words = append(words, r.refusal)
-		}
-	}
-	return strings.Join(words, "; ")
+	rejected := slices.DeleteFunc(slices.Clone(decisions), func(d admissionDecision) bool { return d.admit })
+	return strings.Join(distinct(rejected, func(d admissionDecision) string { return d.refusal }), "; ")
 }
 
 // admitOnlyRestrictedPods succeeds if the API server admitted and rejected the right pods. Any admission controller may do the

@@ -21,10 +21,10 @@ import (
 func reachRequiredEndpoints(r *conformance.Case, s podSelectors, written egress, vault labels.Set, declared []corev1.ContainerPort) OmegaMatcher {
 	return conformance.Matcher(func(all []found) error {
 		var cut []error
-		for _, why := range consequences(all) {
+		for _, consequence := range groupBy(all, func(f found) string { return f.without }) {
 			var endpoints []found
-			for _, f := range all {
-				if f.without != why || f.Open {
+			for _, f := range consequence.items {
+				if f.without == "" || f.Open {
 					continue
 				}
 				open, err := s.writtenOpen(f, written, vault, declared)
@@ -40,21 +40,11 @@ func reachRequiredEndpoints(r *conformance.Case, s podSelectors, written egress,
 				cause := endpoints[0].cause
 				cause.Legacy, cause.Formerly = true, runreport.OtherCause // releases named no cause for a blocked connection
 				cut = append(cut, cause.Errorf("", "the NetworkPolicies block the Vault pods from reaching %s, without which %s",
-					places(endpoints), why))
+					places(endpoints), consequence.key))
 			}
 		}
 		return conformance.Join("; ", cut...)
 	})
-}
-
-// consequences returns the distinct consequences of blocking the required endpoints, in order.
-func consequences(all []found) (each []string) {
-	for _, f := range all {
-		if f.without != "" && !slices.Contains(each, f.without) {
-			each = append(each, f.without)
-		}
-	}
-	return each
 }
 
 // writtenOpen reports whether the policy specs allow an endpoint. Policies cannot match hostnames, so an endpoint with

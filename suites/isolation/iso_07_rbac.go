@@ -292,22 +292,16 @@ func scopeOf(all []accessReview) string {
 
 // grouped lists each object once, with all verbs that are allowed on it.
 func grouped(all []accessReview) string {
-	var objects []string
-	verbs := map[string][]string{}
-	for _, a := range all {
+	objectOf := func(a accessReview) string {
 		if a.everywhere { // only in the message, because accepted files identify a finding by its requests
 			a.Namespace = ""
 		}
-		object := a.object()
-		if verbs[object] == nil {
-			objects = append(objects, object)
-		}
-		if !slices.Contains(verbs[object], a.Verb) {
-			verbs[object] = append(verbs[object], a.Verb)
-		}
+		return a.object()
 	}
-	for i, object := range objects {
-		objects[i] = strings.Join(verbs[object], ", ") + " " + object
+	var clauses []string
+	for _, object := range groupBy(all, objectOf) {
+		verbs := distinct(object.items, func(a accessReview) string { return a.Verb })
+		clauses = append(clauses, strings.Join(verbs, ", ")+" "+object.key)
 	}
-	return strings.Join(objects, "; ")
+	return strings.Join(clauses, "; ")
 }

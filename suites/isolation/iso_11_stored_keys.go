@@ -183,21 +183,12 @@ func (f keyFinding) occurrence(namespace string, during bool) timeline.Sighting 
 
 // String names the object and, for each type of secret, the fields that hold it.
 func (f keyFinding) String() string {
-	var order []string
-	fields := map[string][]string{}
-	for _, hit := range f.hits {
-		what := hit.What()
-		if fields[what] == nil {
-			order = append(order, what)
-		}
-		if !slices.Contains(fields[what], hit.Field) {
-			fields[what] = append(fields[what], hit.Field)
-		}
+	var secrets []string
+	for _, what := range groupBy(f.hits, storedkeys.Hit.What) {
+		fields := distinct(what.items, func(hit storedkeys.Hit) string { return hit.Field })
+		secrets = append(secrets, what.key+" ("+enumerate(fields)+")")
 	}
-	for i, what := range order {
-		order[i] = what + " (" + enumerate(fields[what]) + ")"
-	}
-	text := f.holder.String() + " contains " + enumerate(order)
+	text := f.holder.String() + " contains " + enumerate(secrets)
 	if f.caveat != "" {
 		text += ": " + f.caveat
 	}
