@@ -1,6 +1,7 @@
 package isolation
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -13,8 +14,6 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
-
-	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // egress describes the external destinations that a pod's NetworkPolicies allow, based on their specs.
@@ -49,16 +48,12 @@ func (p protocolPort) String() string { return fmt.Sprintf("%s port %d", p.proto
 
 // egressOf parses the egress policies that select a pod with these labels.
 func (s podSelectors) egressOf(pod labels.Set) (egress, error) {
-	var e egress
-	policies, err := s.over(pod)
+	policies, err := s.restricting(pod, networkingv1.PolicyTypeEgress)
 	if err != nil {
-		return e, err
+		return egress{}, err
 	}
+	e := egress{limited: len(policies) > 0}
 	for _, p := range policies {
-		if !kube.PolicyRestricts(p, networkingv1.PolicyTypeEgress) {
-			continue
-		}
-		e.limited = true
 		for _, rule := range p.Spec.Egress {
 			read := egressRule{
 				policy:   fmt.Sprintf("%s (created %s)", p.Name, p.CreationTimestamp.UTC().Format(time.RFC3339)),
@@ -120,10 +115,7 @@ func (r egressRule) passes(by protocolPort) bool {
 }
 
 func protocolOf(p networkingv1.NetworkPolicyPort) corev1.Protocol {
-	if p.Protocol == nil {
-		return corev1.ProtocolTCP
-	}
-	return *p.Protocol
+	return *cmp.Or(p.Protocol, new(corev1.ProtocolTCP))
 }
 
 // span returns the port range of a policy entry. ok is false for a named port.
@@ -133,11 +125,8 @@ func span(p networkingv1.NetworkPolicyPort) (first, last int32, ok bool) {
 		return 1, 65535, true
 	case p.Port.Type == intstr.String:
 		return 0, 0, false
-	case p.EndPort != nil:
-		return p.Port.IntVal, *p.EndPort, true
-	default:
-		return p.Port.IntVal, p.Port.IntVal, true
 	}
+	return p.Port.IntVal, *cmp.Or(p.EndPort, &p.Port.IntVal), true
 }
 
 // ports returns the ports to evaluate: HTTPS, HTTP, and the boundaries of every port range in the rules.

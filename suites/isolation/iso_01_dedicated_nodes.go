@@ -284,12 +284,8 @@ func ownNodes(vault []corev1.Pod, nodes []corev1.Node) string {
 }
 
 func ofNode(p corev1.Pod) bool {
-	for _, o := range p.OwnerReferences {
-		if o.Kind == "DaemonSet" || o.Kind == "Node" {
-			return true
-		}
-	}
-	return p.Labels[target.RunLabel] != "" // a temporary pod of this run
+	byNode := func(o metav1.OwnerReference) bool { return o.Kind == "DaemonSet" || o.Kind == "Node" }
+	return slices.ContainsFunc(p.OwnerReferences, byNode) || p.Labels[target.RunLabel] != "" // a temporary pod of this run
 }
 
 var endsInVolumeName = regexp.MustCompile(`-pvc-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)

@@ -92,13 +92,10 @@ var _ = conformance.Assert(iso05, conformance.Conformance, func(ctx ginkgo.SpecC
 var _ = conformance.Lint(iso05, conformance.Static{Body: ofPolicies(staticIngress), Remaining: policiesEnforced, Settings: []string{"ingress"}})
 
 func staticIngress(ctx context.Context, r *conformance.Case, s podSelectors, template corev1.PodTemplateSpec) error {
-	policies, err := s.over(template.Labels)
+	policies, err := s.restricting(template.Labels, networkingv1.PolicyTypeIngress)
 	if err != nil {
 		return err
 	}
-	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool {
-		return !kube.PolicyRestricts(p, networkingv1.PolicyTypeIngress)
-	})
 	apiPort, clusterPort := int32(r.Target.Port()), int32(r.Target.ClusterPort(nil))
 	if len(policies) == 0 {
 		return s.unlessNoPolicy(template.Labels, openIngress).Errorf("", "no NetworkPolicy restricts ingress to the Vault pods, so every pod can reach ports %d and %d", apiPort, clusterPort)
@@ -151,18 +148,22 @@ func declared(spec corev1.PodSpec) (all []corev1.ContainerPort) {
 	return all
 }
 
-// ports groups the ports of a Vault pod by who may connect to them.
-type ports struct {
-	client     []int32 // clients and peers
-	peer       []int32 // peers only
-	spare      []int32 // peers only; may have no listener
-	scraper    []int32 // metrics scrapers
-	additional []int32 // ports of other containers in the pod, which unrelated pods must not reach
-}
+// portClass is who may connect to a port of a Vault pod.
+type portClass int
 
-func (p ports) all() []int32 {
-	return slices.Concat(p.client, p.peer, p.spare, p.scraper, p.additional)
-}
+const (
+	forClients    portClass = iota // clients and peers
+	forPeers                       // peers only
+	forSpare                       // peers only; may have no listener
+	forScrapers                    // metrics scrapers
+	forAdditional                  // ports of other containers in the pod, which unrelated pods must not reach
+	portClasses
+)
+
+// ports has the ports of a Vault pod by their class.
+type ports [portClasses][]int32
+
+func (p ports) all() []int32 { return slices.Concat(p[:]...) }
 
 // hosted returns the ports on which a non-root test pod can listen.
 func (p ports) hosted() []int32 {
@@ -173,17 +174,17 @@ func (p ports) hosted() []int32 {
 // Vault's other ports, except for the API port, are for peers. HashiCorp's chart also declares 8202, which has no
 // listener in the community edition.
 func portsOf(spec corev1.PodSpec, t *target.Target, clusterPort int32) ports {
-	p := ports{client: []int32{int32(t.Port())}, peer: []int32{clusterPort}}
+	p := ports{forClients: {int32(t.Port())}, forPeers: {clusterPort}}
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		for _, port := range c.Ports {
 			switch {
 			case port.Protocol == corev1.ProtocolUDP || slices.Contains(p.all(), port.ContainerPort):
 			case c.Name == t.SidecarContainer:
-				p.scraper = append(p.scraper, port.ContainerPort)
+				p[forScrapers] = append(p[forScrapers], port.ContainerPort)
 			case c.Name == t.Container:
-				p.spare = append(p.spare, port.ContainerPort)
+				p[forSpare] = append(p[forSpare], port.ContainerPort)
 			default:
-				p.additional = append(p.additional, port.ContainerPort)
+				p[forAdditional] = append(p[forAdditional], port.ContainerPort)
 			}
 		}
 	}
@@ -191,35 +192,15 @@ func portsOf(spec corev1.PodSpec, t *target.Target, clusterPort int32) ports {
 }
 
 // class returns who may connect to a port.
-func (p ports) class(port int32) string {
-	switch {
-	case slices.Contains(p.client, port):
-		return forClients
-	case slices.Contains(p.peer, port):
-		return forPeers
-	case slices.Contains(p.spare, port):
-		return forSpare
-	case slices.Contains(p.scraper, port):
-		return forScrapers
-	default:
-		return forAdditional
-	}
+func (p ports) class(port int32) portClass {
+	return portClass(slices.IndexFunc(p[:], func(numbers []int32) bool { return slices.Contains(numbers, port) }))
 }
 
 // vaultPort is one port of one Vault pod.
 type vaultPort struct {
 	endpoint
-	class string
+	class portClass
 }
-
-// The classes of ports, by who may use them.
-const (
-	forClients    = "client"
-	forPeers      = "peer"
-	forSpare      = "spare"
-	forScrapers   = "scraper"
-	forAdditional = "additional"
-)
 
 // vaultPorts lists the ports of all Vault pods.
 func vaultPorts(pods []corev1.Pod, p ports) ([]vaultPort, error) {
@@ -252,7 +233,7 @@ func controls(host, away string, p ports) []endpoint {
 // ingressProbes returns the probe pods, each with the port classes that it may reach. Their own egress is
 // unrestricted, so that only Vault's ingress policies decide the result.
 func ingressProbes(namespace, away string, peer labels.Set, vault []vaultPort, control []endpoint) []probePod {
-	endpoints := func(want map[string]string) []endpoint {
+	endpoints := func(want map[portClass]string) []endpoint {
 		all := slices.Clone(control)
 		for _, e := range vault {
 			d := e.endpoint
@@ -265,17 +246,17 @@ func ingressProbes(namespace, away string, peer labels.Set, vault []vaultPort, c
 		{role: "stranger", namespace: away, endpoints: endpoints(nil), who: "a pod without labels in namespace " + away},
 		{role: "neighbour", namespace: namespace, endpoints: endpoints(nil), outbound: true, who: "a pod without labels in namespace " + namespace},
 		{
-			role: "client", namespace: away, endpoints: endpoints(map[string]string{forClients: open}), labels: map[string]string{clientLabel: clientValue},
+			role: "client", namespace: away, endpoints: endpoints(map[portClass]string{forClients: open}), labels: map[string]string{clientLabel: clientValue},
 			who: fmt.Sprintf("a pod labeled %s=%s in namespace %s", clientLabel, clientValue, away),
 		},
 		{
-			role: "scraper", namespace: away, endpoints: endpoints(map[string]string{forScrapers: open, forAdditional: try}), labels: map[string]string{scraperLabel: scraperValue},
+			role: "scraper", namespace: away, endpoints: endpoints(map[portClass]string{forScrapers: open, forAdditional: try}), labels: map[string]string{scraperLabel: scraperValue},
 			who: fmt.Sprintf("a pod labeled %s=%s in namespace %s", scraperLabel, scraperValue, away),
 		},
 		{
 			role: "peer", namespace: namespace, labels: peer, outbound: true,
 			// The sidecars of this release query each other, and those of earlier ones do not.
-			endpoints: endpoints(map[string]string{forClients: open, forPeers: open, forSpare: try, forScrapers: try, forAdditional: try}),
+			endpoints: endpoints(map[portClass]string{forClients: open, forPeers: open, forSpare: try, forScrapers: try, forAdditional: try}),
 			who:       fmt.Sprintf("a pod with Vault's labels (%s) in namespace %s", peer, namespace),
 		},
 	}

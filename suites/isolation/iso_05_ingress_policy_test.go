@@ -24,9 +24,9 @@ func stackSpec() corev1.PodSpec {
 
 func TestPortsOf(t *testing.T) {
 	p := portsOf(stackSpec(), &target.Target{Container: "vault", SidecarContainer: "bootstrap"}, 8201)
-	for port, class := range map[int32]string{8200: forClients, 8201: forPeers, 8202: forSpare, 8210: forScrapers, 80: forAdditional, 9102: forAdditional} {
+	for port, class := range map[int32]portClass{8200: forClients, 8201: forPeers, 8202: forSpare, 8210: forScrapers, 80: forAdditional, 9102: forAdditional} {
 		if p.class(port) != class {
-			t.Errorf("port %d is for the %s, want the %s", port, p.class(port), class)
+			t.Errorf("port %d has class %d, want %d", port, p.class(port), class)
 		}
 	}
 	if len(p.all()) != 6 {
@@ -37,7 +37,7 @@ func TestPortsOf(t *testing.T) {
 	}
 	// If the configuration changes the cluster port, 8201 is unused.
 	if p := portsOf(stackSpec(), &target.Target{Container: "vault", SidecarContainer: "bootstrap"}, 9201); p.class(9201) != forPeers || p.class(8201) != forSpare {
-		t.Errorf("peers on 9201: port 9201 is for the %s, 8201 for the %s", p.class(9201), p.class(8201))
+		t.Errorf("peers on 9201: port 9201 has class %d, and 8201 has %d", p.class(9201), p.class(8201))
 	}
 	// A pod that declares no ports has the two default ports.
 	if p := portsOf(corev1.PodSpec{}, &target.Target{Container: "vault"}, 8201); len(p.all()) != 2 {
@@ -47,7 +47,7 @@ func TestPortsOf(t *testing.T) {
 
 func TestVaultPorts(t *testing.T) {
 	vault := pod("vault", "vault-0", "a", "")
-	p := ports{client: []int32{8200}, peer: []int32{8201}, scraper: []int32{8210}}
+	p := ports{forClients: {8200}, forPeers: {8201}, forScrapers: {8210}}
 	_, err := vaultPorts([]corev1.Pod{vault}, p)
 	expectError(t, "no address", err, "vault-0 has no IP address")
 	_, err = vaultPorts(nil, p)
@@ -91,7 +91,7 @@ func TestApplicableProbes(t *testing.T) {
 func TestIngressProbes(t *testing.T) {
 	vault := pod("vault", "vault-0", "a", "")
 	vault.Status.PodIP = "10.0.0.9"
-	p := ports{client: []int32{8200}, peer: []int32{8201}, spare: []int32{8202}, scraper: []int32{8210}, additional: []int32{9102}}
+	p := ports{forClients: {8200}, forPeers: {8201}, forSpare: {8202}, forScrapers: {8210}, forAdditional: {9102}}
 	podPorts, err := vaultPorts([]corev1.Pod{vault}, p)
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,6 @@ package isolation
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -12,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 var blockedInjector = conformance.Cause{
@@ -44,11 +42,10 @@ func staticInjectors(ctx context.Context, r *conformance.Case, s podSelectors) e
 			if egressRules(conformance.Observe(s.rulesOf(pod.Labels, direction))).allow(outside, port) {
 				return
 			}
-			policies := conformance.Observe(s.over(pod.Labels))
-			i := slices.IndexFunc(policies, func(p networkingv1.NetworkPolicy) bool { return kube.PolicyRestricts(p, direction) })
+			policies := conformance.Observe(s.restricting(pod.Labels, direction))
 			errs = append(errs, blockedInjector.Of(strings.ToLower(string(direction))).Errorf("Deployment "+d.Name,
 				"NetworkPolicy %s selects the pods of Deployment %s, and no rule allows %s: "+
-					"new pods start without their secrets, or are rejected with failurePolicy Fail", policies[i].Name, d.Name, effect))
+					"new pods start without their secrets, or are rejected with failurePolicy Fail", policies[0].Name, d.Name, effect))
 		}
 		listen := settings["LISTEN"]
 		port, err := strconv.ParseUint(listen[strings.LastIndex(listen, ":")+1:], 10, 16)

@@ -81,10 +81,10 @@ func apiServer(ctx context.Context, t *target.Target, published bool) ([]endpoin
 func peerEndpoints(vault []corev1.Pod, apiPort, clusterPort int32, raft bool) []endpoint {
 	var endpoints []endpoint
 	for _, p := range vault {
+		if p.Status.PodIP == "" {
+			continue
+		}
 		for _, port := range []int32{apiPort, clusterPort} {
-			if p.Status.PodIP == "" {
-				continue
-			}
 			d := optionalEndpoint(fmt.Sprintf("port %d of pod %s", port, p.Name), p.Status.PodIP, port)
 			d.pod = p.Name
 			switch {
@@ -109,9 +109,7 @@ func optionalEndpoint(to, host string, port int32) endpoint {
 
 // keyStoreEndpoint returns the key store's endpoint. An empty address means Google Secret Manager.
 func keyStoreEndpoint(address string) endpoint {
-	if address == "" {
-		address = net.JoinHostPort(googleCustody, strconv.Itoa(httpsPort))
-	}
+	address = cmp.Or(address, net.JoinHostPort(googleCustody, strconv.Itoa(httpsPort)))
 	return endpoint{
 		to: "the key store", address: address, want: open, without: "a restarted pod stays sealed", cause: blockedKeyStore,
 	}

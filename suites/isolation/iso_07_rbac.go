@@ -13,7 +13,6 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
-	"golang.org/x/sync/errgroup"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,14 +20,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
-const (
-	// unrelatedPod is the name of a pod that does not belong to Vault.
-	unrelatedPod = "vaultproof-nobody"
-	// concurrentReviews limits concurrent requests to the API server. A namespace may have hundreds of Secrets.
-	concurrentReviews = 8
-)
+// unrelatedPod is the name of a pod that does not belong to Vault.
+const unrelatedPod = "vaultproof-nobody"
 
 var iso07 = conformance.Check{
 	ID: "ISO-07", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
@@ -198,19 +194,11 @@ type accessReview struct {
 
 // reviewAll runs the access reviews concurrently and returns the results in the order of the requests.
 func reviewAll(ctx context.Context, t *target.Target, account string, all []accessRequest) ([]accessReview, error) {
-	reviews := make([]accessReview, len(all))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(concurrentReviews)
-	for i, q := range all {
-		group.Go(func() (err error) {
-			reviews[i], err = reviewAccess(ctx, t, account, q)
-			return err
-		})
+	review := func(ctx context.Context, q accessRequest) (accessReview, error) {
+		return reviewAccess(ctx, t, account, q)
 	}
-	if err := group.Wait(); err != nil {
-		return nil, err
-	}
-	return reviews, nil
+	reviews, _, err := walk.Sample(ctx, nil, "access reviews", all, len(all), review)
+	return reviews, err
 }
 
 func reviewAccess(ctx context.Context, t *target.Target, account string, q accessRequest) (accessReview, error) {

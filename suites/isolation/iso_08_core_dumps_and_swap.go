@@ -126,8 +126,7 @@ type mlock struct {
 func (m mlock) of(t target.Traits) mlock {
 	switch {
 	case t.Product == target.ProductOpenBao:
-		never := true
-		return mlock{known: true, explicit: "the product", disabled: &never}
+		return mlock{known: true, explicit: "the product", disabled: new(true)}
 	case !t.Raft() && m.explicit == "":
 		m.known, m.explicit = true, "Vault's default"
 	}

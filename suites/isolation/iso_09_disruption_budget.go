@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
@@ -79,7 +80,7 @@ var _ = conformance.Assert(iso09, conformance.Conformance, func(ctx ginkgo.SpecC
 	tolerated := spare(traits, r.Target.Replicas)
 	var unclear error
 	readyWhileSealed := countsSealed(conformance.Observe(r.Target.Template(ctx)).Spec, r.Target)
-	if errors.Is(readyWhileSealed, readiness.ErrUnclear) { // restarting a pod, if possible, will determine it
+	if errors.Is(readyWhileSealed, podspec.ErrUnclearProbe) { // restarting a pod, if possible, will determine it
 		unclear, readyWhileSealed = readyWhileSealed, nil
 	}
 	if err := errors.Join(
@@ -216,9 +217,9 @@ func allowUnhealthyEvictions() OmegaMatcher {
 	})
 }
 
-// countsSealed returns an error if a sealed pod would be Ready, or readiness.ErrUnclear if that cannot be determined.
+// countsSealed returns an error if a sealed pod would be Ready, or podspec.ErrUnclearProbe if that cannot be determined.
 func countsSealed(spec corev1.PodSpec, t *target.Target) error {
-	why, err := readiness.OfSealed(spec, t.Container, t.SidecarContainer)
+	why, err := podspec.ReadyWhileSealed(spec, t.Container, t.SidecarContainer)
 	if why == "" {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 // processScript prints the PID and name of each process visible in Vault's container.
@@ -92,10 +93,11 @@ func isolateProcesses(sidecar string) OmegaMatcher {
 				wrong = append(wrong, sharedProcesses.Of("ephemeral").Errorf("", "ephemeral container %s shares the process namespace of container %s, want no such container", e.Name, e.TargetContainerName))
 			}
 		}
-		at := slices.IndexFunc(containersOf(p), func(c corev1.Container) bool { return c.Name == sidecar })
+		containers := slices.Concat(p.Spec.InitContainers, p.Spec.Containers) // the sidecar may be a native one
+		at := slices.IndexFunc(containers, func(c corev1.Container) bool { return c.Name == sidecar })
 		if at < 0 {
 			wrong = append(wrong, errors.New("it has no container "+sidecar))
-		} else if why := mayTrace(containersOf(p)[at].SecurityContext); why != "" {
+		} else if why := mayTrace(containers[at].SecurityContext); why != "" {
 			wrong = append(wrong, sidecarCanTrace.Errorf("", "container %s could trace other processes: %s", sidecar, why))
 		}
 		if len(wrong) == 0 {
@@ -103,11 +105,6 @@ func isolateProcesses(sidecar string) OmegaMatcher {
 		}
 		return fmt.Errorf("pod %s (created %s): %w", p.Name, p.CreationTimestamp.UTC().Format("2006-01-02T15:04:05Z"), conformance.Join("; ", wrong...))
 	})
-}
-
-// containersOf returns a pod's containers, including init containers, which may be native sidecars.
-func containersOf(p corev1.Pod) []corev1.Container {
-	return slices.Concat(p.Spec.InitContainers, p.Spec.Containers)
 }
 
 // tracing are the capabilities that let one process read another's memory.
@@ -158,7 +155,7 @@ func parseProcesses(text string) ([]process, error) {
 func belongToVaultContainer(p corev1.Pod, sidecar string) OmegaMatcher {
 	return conformance.Matcher(func(processes []process) error {
 		foreignProcesses := []string{"pause", "systemd", "kubelet", short(sidecar)}
-		for _, c := range containersOf(p) {
+		for _, c := range podspec.Containers(&p.Spec) {
 			if c.Name == sidecar && len(c.Command) > 0 {
 				foreignProcesses = append(foreignProcesses, short(path.Base(c.Command[0])))
 			}

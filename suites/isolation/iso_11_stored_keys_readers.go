@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/base/english"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
@@ -77,7 +78,7 @@ func (o *objectReaders) describe(ctx context.Context, id objectID) string {
 	switch err := cmp.Or(cluster.err, local.err); {
 	case err == nil:
 		return "it can be read by " + cmp.Or(readers, "cluster administrators")
-	case walk.Denied(err):
+	case target.Denied(err):
 		text = "the kubeconfig user lacks permission to list some roles and bindings"
 	default:
 		text = bounded.Sentence(err)

@@ -98,7 +98,7 @@ func newKeySearch(client kubernetes.Interface, finder *storedkeys.Finder, namesp
 func (s *keySearch) covered() timeline.Search {
 	search := timeline.Search{Read: s.searched}
 	for _, err := range s.failed {
-		if gap := "some objects: " + bounded.Sentence(err); walk.Denied(err) {
+		if gap := "some objects: " + bounded.Sentence(err); target.Denied(err) {
 			search.Omitted = append(search.Omitted, gap)
 		} else {
 			search.Missing = append(search.Missing, gap)
@@ -161,7 +161,7 @@ func searchKind[L runtime.Object](ctx context.Context, s *keySearch, k searchedK
 	}
 	coverage, err := walk.List(ctx, resource+" in namespace "+s.namespace, here, options, visit(true))
 	s.missedWorkloads = s.missedWorkloads || err != nil && !slices.Contains([]string{secretKind, "ConfigMap", revisionKind, eventKind}, k.kind)
-	if record(coverage, err); walk.Denied(err) || everywhere == nil {
+	if record(coverage, err); target.Denied(err) || everywhere == nil {
 		return
 	}
 

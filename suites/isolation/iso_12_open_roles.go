@@ -11,9 +11,11 @@ import (
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
@@ -86,7 +88,7 @@ func searchOpenRoles(ctx context.Context, c *api.Client, random *rand.Rand, hasN
 			coverage.What += suffix
 			result.Cover(coverage)
 		}
-		if walk.Denied(settings.mountsErr) { // that access is only a warning, and an existing policy may lack the path
+		if target.Denied(settings.mountsErr) { // that access is only a warning, and an existing policy may lack the path
 			result.Omitted = append(result.Omitted, "the access of open roles to the secrets engines"+suffix+", which requires read on sys/mounts")
 		} else {
 			result.Unchecked("the secrets engines"+suffix, settings.mountsErr)
@@ -160,14 +162,12 @@ func readAccessSettings(ctx context.Context, c *api.Client, random *rand.Rand) a
 
 func (s *accessSettings) readPolicies(ctx context.Context, c *api.Client, random *rand.Rand) {
 	const prefix = "sys/policies/acl/"
-	unique := map[string]bool{}
+	unique := sets.New[string]()
 	for _, role := range s.open {
-		for _, name := range role.policies {
-			unique[name] = true
-		}
+		unique.Insert(role.policies...)
 	}
 	var paths []authPath
-	for _, name := range slices.Sorted(maps.Keys(unique)) {
+	for _, name := range sets.List(unique) {
 		paths = append(paths, authPath{path: prefix + name})
 	}
 	type policy struct {

@@ -2,7 +2,6 @@ package isolation
 
 import (
 	"net/netip"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -13,8 +12,7 @@ import (
 
 // rulesOf returns the rules that apply to a pod. If no policy restricts the direction, one rule allows everything.
 func (s podSelectors) rulesOf(pod labels.Set, direction networkingv1.PolicyType) (rules []kube.NetworkRule, _ error) {
-	policies, err := s.over(pod)
-	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool { return !kube.PolicyRestricts(p, direction) })
+	policies, err := s.restricting(pod, direction)
 	if len(policies) == 0 {
 		return []kube.NetworkRule{{}}, err
 	}

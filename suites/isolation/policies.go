@@ -16,12 +16,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 )
-
-// instanceLabel distinguishes two Vaults in most installations. Their Services select on it, but their network
-// policies rarely do.
-const instanceLabel = "app.kubernetes.io/instance"
 
 // podSelectors holds the objects in Vault's namespace that select pods by label.
 type podSelectors struct {
@@ -75,6 +73,13 @@ func (s podSelectors) over(pod labels.Set) ([]networkingv1.NetworkPolicy, error)
 		}
 	}
 	return chosen, nil
+}
+
+// restricting returns the policies that restrict one direction for a pod with these labels.
+func (s podSelectors) restricting(pod labels.Set, direction networkingv1.PolicyType) ([]networkingv1.NetworkPolicy, error) {
+	policies, err := s.over(pod)
+	unrestricted := func(p networkingv1.NetworkPolicy) bool { return !kube.PolicyRestricts(p, direction) }
+	return slices.DeleteFunc(policies, unrestricted), err
 }
 
 // welcomes reports whether a policy that selects pod allows ingress based on a probe pod's labels.
@@ -145,8 +150,9 @@ func (s podSelectors) standIn(vault labels.Set) (labels.Set, error) {
 		return nil, err
 	}
 	keys := slices.Sorted(maps.Keys(vault))
-	if at := slices.Index(keys, instanceLabel); at > 0 { // try instanceLabel first
-		keys = slices.Concat([]string{instanceLabel}, keys[:at], keys[at+1:])
+	// Try the instance label first: Services usually select on it, but network policies rarely do.
+	if at := slices.Index(keys, testpod.InstanceLabel); at > 0 {
+		keys = slices.Concat([]string{testpod.InstanceLabel}, keys[:at], keys[at+1:])
 	}
 	var why []string
 	for _, key := range keys {
@@ -160,7 +166,7 @@ func (s podSelectors) standIn(vault labels.Set) (labels.Set, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !sameNames(got, want) {
+		if !slices.EqualFunc(got, want, func(a, b networkingv1.NetworkPolicy) bool { return a.Name == b.Name }) {
 			why = append(why, fmt.Sprintf("without label %s different NetworkPolicies apply to it", key))
 			continue
 		}
@@ -170,8 +176,4 @@ func (s podSelectors) standIn(vault labels.Set) (labels.Set, error) {
 		return nil, errors.New("cannot create a test pod under Vault's network policies: the Vault pods have no labels")
 	}
 	return nil, fmt.Errorf("cannot create a test pod under Vault's network policies: %s", strings.Join(why, "; "))
-}
-
-func sameNames(a, b []networkingv1.NetworkPolicy) bool {
-	return slices.EqualFunc(a, b, func(x, y networkingv1.NetworkPolicy) bool { return x.Name == y.Name })
 }

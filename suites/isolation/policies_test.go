@@ -11,9 +11,10 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 )
 
-var vaultLabels = labels.Set{"app.kubernetes.io/name": "vault", instanceLabel: "vault", "component": "server"}
+var vaultLabels = labels.Set{"app.kubernetes.io/name": "vault", testpod.InstanceLabel: "vault", "component": "server"}
 
 func guards(name string, selector labels.Set) networkingv1.NetworkPolicy {
 	return networkingv1.NetworkPolicy{
@@ -91,13 +92,13 @@ func TestWelcomes(t *testing.T) {
 
 func TestStandIn(t *testing.T) {
 	like, err := hardened().standIn(vaultLabels)
-	if err != nil || like[instanceLabel] != "" || like["component"] != "server" || len(like) != 2 {
+	if err != nil || like[testpod.InstanceLabel] != "" || like["component"] != "server" || len(like) != 2 {
 		t.Errorf("the stand-in has %v (%v), want all but the instance", like, err)
 	}
 	// In HashiCorp's chart, policies select on the instance and Services on the component.
 	chart := hardened()
-	chart.policies[1] = guards("vault", labels.Set{"app.kubernetes.io/name": "vault", instanceLabel: "vault"})
-	if like, err := chart.standIn(vaultLabels); err != nil || like["component"] != "" || like[instanceLabel] != "vault" {
+	chart.policies[1] = guards("vault", labels.Set{"app.kubernetes.io/name": "vault", testpod.InstanceLabel: "vault"})
+	if like, err := chart.standIn(vaultLabels); err != nil || like["component"] != "" || like[testpod.InstanceLabel] != "vault" {
 		t.Errorf("the stand-in has %v (%v), want all but the component", like, err)
 	}
 	served := hardened()

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -106,19 +107,9 @@ func (p placement) inOwnNamespace(t corev1.PodAffinityTerm) bool {
 	if t.NamespaceSelector == nil {
 		return len(t.Namespaces) == 0
 	}
-	return mayHaveName(t.NamespaceSelector, p.namespace)
-}
-
-// mayHaveName reports whether a selector can match the namespace with this name, whatever its other labels are.
-func mayHaveName(selector *metav1.LabelSelector, name string) bool {
-	s, err := metav1.LabelSelectorAsSelector(selector)
-	if err != nil {
-		return false
-	}
-	requirements, _ := s.Requirements()
-	return !slices.ContainsFunc(requirements, func(r labels.Requirement) bool {
-		return r.Key() == corev1.LabelMetadataName && !r.Matches(labels.Set{corev1.LabelMetadataName: name})
-	})
+	_, err := metav1.LabelSelectorAsSelector(t.NamespaceSelector)
+	selected, known := kube.SelectsNamespace(t.NamespaceSelector, p.namespace, nil)
+	return err == nil && (selected || !known)
 }
 
 // otherSeparation names a setting other than anti-affinity that gives each replica its own node, or returns "".
