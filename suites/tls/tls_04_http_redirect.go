@@ -70,12 +70,9 @@ var _ = conformance.Assert(tls04, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	if len(visible) == 0 || errors.Is(captureErr, errHostAccessRefused) {
 		r.PassesAs("the ingress redirects or refuses plain HTTP")
-	}
-	if errors.Is(captureErr, errHostAccessRefused) {
-		r.NotTested("only the responses to plain HTTP were checked, without a packet capture, because %v", captureErr)
-		return r.ObservationError(routes.all())
-	}
-	if len(visible) == 0 {
+		if captureErr != nil {
+			r.NotTested("only the responses to plain HTTP were checked, without a packet capture, because %v", captureErr)
+		}
 		return r.ObservationError(routes.all())
 	}
 	if captureErr != nil {

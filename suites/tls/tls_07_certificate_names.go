@@ -1,6 +1,7 @@
 package tls
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -78,9 +79,9 @@ var _ = conformance.Assert(tls07, conformance.Conformance, func(ctx ginkgo.SpecC
 		g.Expect(leaf).To(coverNames(pod.Name, names))
 		if seen.leader.IsSelf {
 			active = true
-			g.Expect(leaf).To(coverRedirectAddress(pod.Name, seen.leader.Address, discovered.Doors))
+			g.Expect(leaf).To(coverRedirectAddress(pod.Name, seen.leader.LeaderAddress, discovered.Doors))
 		}
-		elects = elects || seen.leader.Enabled
+		elects = elects || seen.leader.HAEnabled
 	}
 	r.Measure("names_total", float64(len(names)))
 	g.Expect(active || !elects).To(BeTrue(), r.Inconclusive("no pod reports that it is active, so the address advertised to clients is unknown"))
@@ -159,14 +160,11 @@ func peerNames(joins []vaulthcl.RetryJoin) (map[string][]string, error) {
 			errs = append(errs, plainJoin.With(j.LeaderAddress).Errorf("", "%s has retry_join with leader_api_addr %q; use https, or a pod sends its join request to an unverified server", j.File.Name, j.LeaderAddress))
 			continue
 		}
-		name, pod := u.Hostname(), ""
-		if match := ofPod.FindStringSubmatch(name); match != nil {
+		pod := ""
+		if match := ofPod.FindStringSubmatch(u.Hostname()); match != nil {
 			pod = match[1]
 		}
-		if j.ServerName != "" {
-			name = j.ServerName
-		}
-		names[pod] = append(names[pod], name)
+		names[pod] = append(names[pod], cmp.Or(j.ServerName, u.Hostname()))
 	}
 	return names, errors.Join(errs...)
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
@@ -23,14 +24,7 @@ import (
 // podInfo is the information that a pod provides without authentication.
 type podInfo struct {
 	chain  []*x509.Certificate
-	leader leader // empty if the pod is sealed
-}
-
-// leader is the response of sys/leader.
-type leader struct {
-	Enabled bool   `json:"ha_enabled"`
-	IsSelf  bool   `json:"is_self"`
-	Address string `json:"leader_address"`
+	leader api.LeaderResponse // empty if the pod is sealed
 }
 
 // inspectPod reads a pod's certificate chain and sys/leader. Neither is sensitive, so the certificate is not verified.

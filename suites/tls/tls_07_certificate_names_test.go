@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
@@ -158,7 +159,7 @@ func TestInspectPod(t *testing.T) {
 		}
 	}, publicHost)
 	seen, err := inspectPod(t.Context(), vault, publicHost)
-	if err != nil || len(seen.chain) == 0 || seen.leader != (leader{Enabled: true, IsSelf: true, Address: "https://10.244.1.3:8200"}) {
+	if err != nil || len(seen.chain) == 0 || seen.leader != (api.LeaderResponse{HAEnabled: true, IsSelf: true, LeaderAddress: "https://10.244.1.3:8200"}) {
 		t.Errorf("saw %+v (%v)", seen, err)
 	}
 }

@@ -132,11 +132,9 @@ func (i *impostor) refresh(ctx context.Context, d *impostorResult) error {
 	}
 	d.answered, d.refused = lastCounts(log)
 	if !d.noSidecar {
-		if d.sidecar, err = i.log(ctx, i.target.SidecarContainer); err != nil {
-			return err
-		}
+		d.sidecar, err = i.log(ctx, i.target.SidecarContainer)
 	}
-	return nil
+	return err
 }
 
 func (i *impostor) log(ctx context.Context, container string) (string, error) {

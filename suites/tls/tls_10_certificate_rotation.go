@@ -158,16 +158,12 @@ func serveEverywhere(start time.Time, leaf *x509.Certificate, pods []corev1.Pod)
 // haveNoRestartSince succeeds if no pod was replaced and no container restarted.
 func haveNoRestartSince(before []corev1.Pod) OmegaMatcher {
 	return conformance.Matcher(func(after []corev1.Pod) error {
-		now := map[string]corev1.Pod{}
-		for _, p := range after {
-			now[p.Name] = p
-		}
 		for _, p := range before {
-			next, there := now[p.Name]
-			if !there || next.UID != p.UID {
+			i := slices.IndexFunc(after, func(now corev1.Pod) bool { return now.Name == p.Name && now.UID == p.UID })
+			if i < 0 {
 				return fmt.Errorf("pod %s was replaced during certificate renewal; the new certificate must be loaded without a restart", p.Name)
 			}
-			for _, c := range next.Status.ContainerStatuses {
+			for _, c := range after[i].Status.ContainerStatuses {
 				old, found := kube.ContainerStatus(&p, c.Name)
 				if found && c.RestartCount != old.RestartCount {
 					return fmt.Errorf("container %s of pod %s restarted during certificate renewal (restart count %d, previously %d); the new certificate must be loaded without a restart", c.Name, p.Name, c.RestartCount, old.RestartCount)
@@ -180,13 +176,10 @@ func haveNoRestartSince(before []corev1.Pod) OmegaMatcher {
 
 // during returns the operations that started between from and to.
 func during(ops []history.Op, from, to time.Time) []history.Op {
-	var chosen []history.Op
-	for _, op := range ops {
-		if at := time.Unix(0, op.Call); !at.Before(from) && at.Before(to) {
-			chosen = append(chosen, op)
-		}
-	}
-	return chosen
+	return slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool {
+		at := time.Unix(0, op.Call)
+		return at.Before(from) || !at.Before(to)
+	})
 }
 
 // enough verifies that the load reached at least 90% of the requested rate.
