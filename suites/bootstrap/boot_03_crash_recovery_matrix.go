@@ -3,16 +3,20 @@ package bootstrap
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/vaultproof/vaultproof/fixtures/lab"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/labpod"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
@@ -103,4 +107,31 @@ func cellsTestedBy(run string, m lab.Matrix) (n int) {
 		}
 	}
 	return n
+}
+
+const (
+	// sidecarBinary is the sidecar's path in its image.
+	sidecarBinary = "/usr/local/bin/bootstrap"
+	// execTimeout bounds one command in a container.
+	execTimeout = 20 * time.Second
+)
+
+// sidecarBuild returns the build ID of the sidecar in the first Vault pod.
+func sidecarBuild(ctx context.Context, t *target.Target) (string, error) {
+	pods, err := t.Pods(ctx)
+	if err != nil {
+		return "", err
+	}
+	if len(pods) == 0 {
+		return "", errors.New("cannot read the sidecar's build: no Vault pod exists")
+	}
+	ctx, cancel := context.WithTimeout(ctx, execTimeout)
+	defer cancel()
+	out, err := kube.Command{
+		Namespace: t.Namespace, Pod: pods[0].Name, Container: t.SidecarContainer, Args: []string{sidecarBinary, "version"},
+	}.Output(ctx, t.Config, t.Client)
+	if err != nil {
+		return "", fmt.Errorf("reading the sidecar's build: %w", err)
+	}
+	return strings.TrimSpace(out), nil
 }

@@ -1,6 +1,7 @@
 package isolation
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -66,4 +68,19 @@ func (s podSelectors) writtenOpen(f found, written egress, vault labels.Set, dec
 		return false, fmt.Errorf("parsing the address of %s: %w", f.to, err)
 	}
 	return s.canConnect(vault, vault, at, int32(number), declared)
+}
+
+// unlessOthersOpen downgrades the finding that NetworkPolicies block required traffic to a note if the cluster has
+// other types of policy, which may allow that traffic.
+func unlessOthersOpen(ctx context.Context, r *conformance.Case, cut error) (still, err error) {
+	if cut == nil {
+		return nil, nil
+	}
+	kind, err := kube.ForeignNetworkPolicy(ctx, r.Target.Client, r.Target.Namespace)
+	if err != nil || kind == "" {
+		return cut, err
+	}
+	r.Omit("the rules of %s", kind)
+	r.Note("%v; this is not a failure, because %s may allow what the Kubernetes NetworkPolicies do not", cut, kind)
+	return nil, nil
 }

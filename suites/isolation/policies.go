@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -176,4 +177,70 @@ func (s podSelectors) standIn(vault labels.Set) (labels.Set, error) {
 		return nil, errors.New("cannot create a test pod under Vault's network policies: the Vault pods have no labels")
 	}
 	return nil, fmt.Errorf("cannot create a test pod under Vault's network policies: %s", strings.Join(why, "; "))
+}
+
+// rulesOf returns the rules that apply to a pod. If no policy restricts the direction, one rule allows everything.
+func (s podSelectors) rulesOf(pod labels.Set, direction networkingv1.PolicyType) (rules []kube.NetworkRule, _ error) {
+	policies, err := s.restricting(pod, direction)
+	if len(policies) == 0 {
+		return []kube.NetworkRule{{}}, err
+	}
+	for _, p := range policies {
+		rules = append(rules, kube.NetworkRules(p, direction)...)
+	}
+	return rules, err
+}
+
+// canConnect reports whether the policy specs allow one pod in Vault's namespace to connect to a port of another, whose
+// address is at. Both egress and ingress must be allowed.
+func (s podSelectors) canConnect(from, to labels.Set, at netip.Addr, port int32, declared []corev1.ContainerPort) (bool, error) {
+	client := kube.NetworkPod{Labels: from, NamespaceLabels: s.namespace, Address: at, Policies: s.policies}
+	server := client
+	server.Labels, server.Ports = to, declared
+	egress, ingress, err := kube.BlockingPolicies(client, server, port)
+	return len(egress)+len(ingress) == 0, err
+}
+
+// policyContext is the environment in which a network policy check runs its probe pods.
+type policyContext struct {
+	template corev1.PodTemplateSpec // the Vault pods' template
+	guard    string                 // describes their policies, for messages
+	like     labels.Set             // labels with which the same policies select a probe pod
+	around   podSelectors
+}
+
+// applicableProbes drops the labeled probe pods whose labels no policy allows, and describes them in left. The Vault's
+// real clients may use other labels, which are unknown.
+func (s policyContext) applicableProbes(probePods []probePod) (some []probePod, left []string, err error) {
+	for _, g := range probePods {
+		if len(g.labels) == 0 {
+			some = append(some, g)
+			continue
+		}
+		welcome, err := s.around.welcomes(s.template.Labels, g.labels)
+		if err != nil {
+			return nil, nil, err
+		}
+		if welcome {
+			some = append(some, g)
+		} else {
+			left = append(left, g.who)
+		}
+	}
+	return some, left, nil
+}
+
+// readPolicyContext reads the pod template and the policies in Vault's namespace.
+func readPolicyContext(ctx context.Context, t *target.Target) (s policyContext, err error) {
+	if s.template, err = t.Template(ctx); err != nil {
+		return s, err
+	}
+	if s.around, err = survey(ctx, t); err != nil {
+		return s, err
+	}
+	if s.guard, err = s.around.describe(s.template.Labels); err != nil {
+		return s, err
+	}
+	s.like, err = s.around.standIn(s.template.Labels)
+	return s, err
 }

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -20,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
@@ -174,4 +176,34 @@ func (v *Vault) backend(ctx context.Context, namespace, name string, u *url.URL)
 		}
 	}
 	return "", 0, fmt.Errorf("Service %s/%s has %w for port %s", namespace, name, errNoBackend, wanted)
+}
+
+// endpoint is one port of a ready endpoint of a Service.
+type endpoint struct {
+	pod      string // empty if the endpoint is not a pod
+	portName string
+	port     int
+}
+
+func (v *Vault) readyEndpoints(ctx context.Context, namespace, service string) ([]endpoint, error) {
+	list, err := kube.EndpointSlices(ctx, v.Client, namespace, service)
+	if err != nil {
+		return nil, err
+	}
+	var ready []endpoint
+	for _, slice := range list {
+		for _, e := range slice.Endpoints {
+			if e.Conditions.Ready != nil && !*e.Conditions.Ready {
+				continue
+			}
+			pod := ""
+			if e.TargetRef != nil && e.TargetRef.Kind == "Pod" {
+				pod = e.TargetRef.Name
+			}
+			for _, port := range slice.Ports {
+				ready = append(ready, endpoint{pod, *cmp.Or(port.Name, new("")), int(*cmp.Or(port.Port, new(int32)))})
+			}
+		}
+	}
+	return ready, nil
 }

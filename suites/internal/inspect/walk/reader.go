@@ -3,10 +3,13 @@ package walk
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	"golang.org/x/time/rate"
 
 	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -126,4 +129,32 @@ func removeReader(ctx context.Context, c *api.Client, token string) error {
 		return nil
 	}
 	return errors.Join(vaultclient.RevokeToken(ctx, c, token), target.RemoveRole(ctx, c, readerName))
+}
+
+// Denied is [target.Denied].
+func Denied(err error) bool { return target.Denied(err) }
+
+// forbidden reports whether Vault denied a request.
+func forbidden(err error) bool { return target.HasStatus(err, http.StatusForbidden) }
+
+// Rate is the number of requests per second that all clients from [Limit] send to Vault together.
+const Rate = 200
+
+// requestTimeout allows for long lists. Vault cannot page them, and reads every token to list the accessors.
+const requestTimeout = time.Minute
+
+// limiter is shared by all checks, because a process performs one run.
+var limiter = rate.NewLimiter(Rate, concurrency)
+
+// Limit returns a copy of a client that keeps to [Rate]. It shares the connections of the original.
+func Limit(c *api.Client) (*api.Client, error) {
+	config := c.CloneConfig()
+	config.Limiter, config.Timeout = limiter, requestTimeout
+	limited, err := api.NewClient(config)
+	if err != nil {
+		return nil, fmt.Errorf("creating a rate-limited Vault client: %w", err)
+	}
+	limited.SetHeaders(c.Headers()) // replaces a namespace from the environment
+	limited.SetToken(c.Token())
+	return limited, nil
 }

@@ -3,6 +3,7 @@ package walk
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -80,4 +81,14 @@ func Strings(field any) []string {
 		}
 	}
 	return all
+}
+
+// MountsOfType returns the sorted paths, such as auth/aws/, of the auth mounts that have one of the types.
+func MountsOfType(mounts map[string]*api.AuthMount, types ...string) (paths []string) {
+	for _, path := range slices.Sorted(maps.Keys(mounts)) {
+		if slices.Contains(types, mounts[path].Type) {
+			paths = append(paths, "auth/"+path)
+		}
+	}
+	return paths
 }
