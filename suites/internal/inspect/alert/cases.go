@@ -79,7 +79,8 @@ func Prove(ctx context.Context, rules Rules, cases Cases) error {
 	}
 	for _, r := range rules {
 		if !fires.Has(r.Alert) || !silent.Has(r.Alert) {
-			errs = append(errs, fmt.Errorf("alert %s needs a test case that fires (found: %t) and one that does not (found: %t)", r.Alert, fires.Has(r.Alert), silent.Has(r.Alert)))
+			errs = append(errs, fmt.Errorf("alert %s needs a test case that fires (found: %t) and one that does not (found: %t)",
+				r.Alert, fires.Has(r.Alert), silent.Has(r.Alert)))
 		}
 	}
 	return errors.Join(errs...)
