@@ -91,7 +91,7 @@ func (in *inspector) dropInapplicable(checks []conformance.Check) error {
 func (pl *planner) applicableIDs(checks []conformance.Check) []string {
 	var ids []string
 	for _, c := range checks {
-		if why, _ := pl.inapplicable(c); why == "" && slices.Contains(pl.selected, c.ID) {
+		if why, _ := pl.inapplicable(c); why == "" && pl.selects(c.ID) {
 			ids = append(ids, c.ID)
 		}
 	}
@@ -184,7 +184,7 @@ func (pl *planner) requiredOf(results []report.Check) []string {
 // requests returns the selected checks of each ID or pattern that the user asked for. At least one check of each must
 // run. A profile is no such request, because it serves Vaults of every architecture.
 func (pl *planner) requests() (requests [][]string) {
-	selected := slices.DeleteFunc(conformance.Checks(), func(c conformance.Check) bool { return !slices.Contains(pl.selected, c.ID) })
+	selected := slices.DeleteFunc(conformance.Checks(), func(c conformance.Check) bool { return !pl.selects(c.ID) })
 	for _, glob := range pl.opts.RunChecks {
 		ids, _ := match([]string{glob}, selected) // readOptions has validated it
 		requests = append(requests, ids)

@@ -42,7 +42,7 @@ func (pl *planner) isAudit() (bool, error) {
 	}
 	var others []string
 	for _, c := range conformance.Checks() {
-		if slices.Contains(pl.selected, c.ID) && !auditable(c) && !slices.Contains(builtIn, c.ID) {
+		if pl.selects(c.ID) && !auditable(c) && !slices.Contains(builtIn, c.ID) {
 			others = append(others, c.ID)
 		}
 	}
@@ -75,7 +75,7 @@ func (ck *checker) auditRemainingChecks() {
 	}
 	for _, c := range registry.Checks {
 		_, declared := registry.Statics[c.Check.ID]
-		if declared && !slices.Contains(ck.plan.selected, c.Check.ID) && !ck.plan.excludes(c.Check) {
+		if declared && !ck.plan.selects(c.Check.ID) && !ck.plan.excludes(c.Check) {
 			ck.results.store(ck.auditStaticPart(ck.runContext(), c))
 		}
 	}
@@ -116,7 +116,7 @@ func (ck *checker) auditStaticPart(ctx context.Context, c registered) report.Che
 		r, err = objects.evaluateStatic(ctx, c)
 	}
 	evaluation(r).Audit()
-	static, alone := registry.Statics[c.Check.ID], !slices.Contains(ck.plan.selected, c.Check.ID)
+	static, alone := registry.Statics[c.Check.ID], !ck.plan.selects(c.Check.ID)
 	stopped := static.Body == nil && errors.Is(err, target.ErrNotRunning)
 	switch status, _ := outcome.Of(err); {
 	case status == report.Failed && !stopped:

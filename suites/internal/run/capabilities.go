@@ -122,7 +122,7 @@ func (pl *planner) leftOut() (groups []report.LeftOut) {
 		} else if why != pl.outOfScope(c) { // the check would not apply even with the capability
 			continue
 		}
-		if why != "" && slices.Contains(pl.selected, c.ID) {
+		if why != "" && pl.selects(c.ID) {
 			groups = withLeftOut(groups, c.ID, why)
 		}
 	}

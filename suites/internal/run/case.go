@@ -38,7 +38,7 @@ func (ck *checker) newCase(check conformance.Check, later func(func(context.Cont
 	}
 	evaluation(r).Bind(conformance.Host{
 		Runner: caseRunner{ck}, Fixtures: ck.shared, Defer: later,
-		Selected: pl.selected, Budgets: pl.budgets.current, Size: vault.about.Size, Forbidden: pl.forbidden(),
+		Selected: pl.selection(), Budgets: pl.budgets.current, Size: vault.about.Size, Forbidden: pl.forbidden(),
 		Audit:         vault.target != nil && vault.target.ReadsOnly(),
 		NeedsUnsealer: needsUnsealer(lookup(check.ID)), UnsealsItself: pl.unsealsItself(),
 		MayLogIn: pl.mayLogIn(), MayReplaceVolume: opts.ReplaceVolume, SingleTrial: pl.singleTrial,

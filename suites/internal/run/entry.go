@@ -162,7 +162,7 @@ func (pl *planner) ginkgoConfig() (types.SuiteConfig, types.ReporterConfig) {
 		slog.Warn("--ginkgo.flake-attempts is ignored: checks are never retried, because a retry could hide a failure")
 		suite.FlakeAttempts = 0
 	}
-	ids := strings.Join(pl.selected, " || ")
+	ids := strings.Join(pl.selection(), " || ")
 	if suite.LabelFilter != "" { // given by -ginkgo.label-filter
 		ids = "(" + suite.LabelFilter + ") && (" + ids + ")"
 	}
@@ -215,7 +215,7 @@ func (u *suite) runInOrder(ctx context.Context) {
 		return
 	}
 	s := u.runner
-	checks := slices.DeleteFunc(inRunOrder(s.plan.seed), func(c registered) bool { return !slices.Contains(s.plan.selected, c.Check.ID) })
+	checks := slices.DeleteFunc(inRunOrder(s.plan.seed), func(c registered) bool { return !s.plan.selects(c.Check.ID) })
 	s.schedule(checks)
 	spec, cancel := withSpecTimeout(parallelSpec{ctx}, time.Until(u.deadline))
 	defer cancel()

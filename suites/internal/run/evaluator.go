@@ -42,7 +42,8 @@ func (e *Evaluator) Evaluate(ctx context.Context, id string) (report.Check, erro
 	if c.Kind == "" {
 		return report.Check{}, fmt.Errorf("check %s is not registered: import its package", id)
 	}
-	rn.plan.selected, rn.recorder.log = nil, timeline.New(nil)
+	rn.plan.setSelection(nil)
+	rn.recorder.log = timeline.New(nil)
 	clear(rn.results.checks)
 	rn.checker.shared.Forget()
 	if _, static := registry.Statics[id]; static && rn.plan.audit && !auditable(c.Check) {
@@ -51,7 +52,7 @@ func (e *Evaluator) Evaluate(ctx context.Context, id string) (report.Check, erro
 	if c.Kind == conformance.Chaos || c.Check.Last || c.Disruption(rn.plan.traits) != "" {
 		return report.Check{}, fmt.Errorf("check %s disrupts Vault or evaluates an entire run: use Run", id)
 	}
-	rn.plan.selected = []string{id}
+	rn.plan.setSelection([]string{id})
 	rn.runParallel(ctx, c)
 	result, _ := rn.results.result(id)
 	return result, nil

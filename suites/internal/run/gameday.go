@@ -74,7 +74,7 @@ func (pl *planner) selectGameDay() error {
 	pl.opts.RunChecks = globs
 	var err error
 	pl.selected, err = chosen(pl.required, globs, conformance.Checks())
-	if err == nil && !slices.Contains(pl.selected, gameDayCheck) {
+	if err == nil && !pl.selects(gameDayCheck) {
 		return errors.New("--run-checks excludes " + gameDayCheck + ", which injects --faults: remove the entry that starts with !")
 	}
 	if err == nil && rehearses { // not as a request, because it does not apply to every Vault

@@ -30,7 +30,7 @@ func newMonitors(ck *checker) *monitors {
 
 // monitored reports whether the run starts the monitor of a check.
 func (pl *planner) monitored(c conformance.Check) bool {
-	if slices.Contains(pl.selected, c.ID) {
+	if pl.selects(c.ID) {
 		return true
 	}
 	return (registry.Monitors[c.ID].Recorder || pl.failover && !pl.partial()) && !pl.excludes(c)

@@ -116,7 +116,7 @@ func (u *suite) plan(pl *planner) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	pl.selected = included
+	pl.setSelection(included)
 	return pl.preview(), nil
 }
 
@@ -158,7 +158,7 @@ func (pl *planner) preview() Plan {
 	p.Untested = pl.untestedFaults(func(id, _ string) bool {
 		return slices.ContainsFunc(p.Disruptions, func(d Disruption) bool { return d.Check == id })
 	})
-	p.Checks, p.selected = len(forecast.left), len(pl.selected)
+	p.Checks, p.selected = len(forecast.left), len(pl.selection())
 	p.Duration = forecast.remaining(time.Time{})
 	if len(p.Disruptions) > 0 {
 		p.Notes = append(pl.planNotes(), pl.clientNotes()...)

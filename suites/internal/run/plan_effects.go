@@ -159,7 +159,7 @@ func (pl *planner) forbidden() conformance.Lasting {
 // untestedFaults groups the faults that can happen to this Vault and are not tested, by the step that adds them. It
 // returns nil if no fault is selected. tested gets the name of a fault of --faults, or "" for any fault of the check.
 func (pl *planner) untestedFaults(tested func(id, named string) bool) (groups []report.LeftOut) {
-	if !slices.ContainsFunc(pl.selected, isChaos) {
+	if !slices.ContainsFunc(pl.selection(), isChaos) {
 		return nil
 	}
 	covered := map[string]bool{"": true} // by name, because checks can share a fault
@@ -190,15 +190,15 @@ func (pl *planner) stepToInject(c registered) string {
 		return obstacle
 	case c.Check.Uses&conformance.KindCluster != 0 && !pl.onKind:
 		return "Run " + failover + " --manifests FILE`, which uses kind"
-	case c.Check.ExactIDOnly && (!slices.Contains(pl.selected, id) || !pl.onKind && !pl.requested(c.Check)):
+	case c.Check.ExactIDOnly && (!pl.selects(id) || !pl.onKind && !pl.requested(c.Check)):
 		return "Run " + failover + " --run-checks " + id + "`"
 	case pl.lacking.reason(c.Check.Uses) != "", pl.lackedChaosMesh(id):
 		return "Install Chaos Mesh, and apply the roles that `vaultproof setup failover --chaos-mesh` prints"
-	case !slices.Contains(pl.selected, id) && pl.runsGameDay(gameDayCheck):
+	case !pl.selects(id) && pl.runsGameDay(gameDayCheck):
 		return "Run " + failover + "` without --faults"
-	case !slices.Contains(pl.selected, id) && len(pl.opts.RunChecks) > 0:
+	case !pl.selects(id) && len(pl.opts.RunChecks) > 0:
 		return "Run " + failover + "` without --run-checks"
-	case !slices.Contains(pl.selected, id), pl.outOfScope(c.Check) != "":
+	case !pl.selects(id), pl.outOfScope(c.Check) != "":
 		return "Run " + failover + "`"
 	case pl.lacksUnsealer(c):
 		_, why := pl.whyNoUnsealer()

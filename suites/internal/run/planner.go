@@ -16,16 +16,21 @@ import (
 
 // planner decides which checks apply to a Vault, and how they run. It contacts nothing: the inspector supplies the facts.
 type planner struct {
-	opts               conformance.Options // with the profile's defaults; never modified afterward
-	seed               int64
-	required, selected []string
-	globs              []string // of the profile
-	filters            string   // see selectingFilters
-	audit              bool     // the profile is, or includes, auditProfile
-	failover           bool     // the profile is, or includes, failoverProfile
-	singleTrial        bool     // the profile is, or includes, quickProfile, and the options set no number of trials
-	writesImplied      bool     // RES-10 is selected only because a fault is
-	budgets            budgetSet
+	opts          conformance.Options // with the profile's defaults; never modified afterward
+	seed          int64
+	required      []string
+	globs         []string // of the profile
+	filters       string   // see selectingFilters
+	audit         bool     // the profile is, or includes, auditProfile
+	failover      bool     // the profile is, or includes, failoverProfile
+	singleTrial   bool     // the profile is, or includes, quickProfile, and the options set no number of trials
+	writesImplied bool     // RES-10 is selected only because a fault is
+	budgets       budgetSet
+
+	// Ginkgo's filters replace selected while the stop conditions and the monitors read it. After newPlanner, use only
+	// selection, selects and setSelection.
+	selectedMu sync.Mutex
+	selected   []string
 
 	traits          target.Traits
 	version         string // of Vault
@@ -150,9 +155,24 @@ func Selected(opts conformance.Options) ([]string, error) {
 	return pl.selected, nil
 }
 
+// selection returns the IDs of the selected checks. The caller must not modify them.
+func (pl *planner) selection() []string {
+	pl.selectedMu.Lock()
+	defer pl.selectedMu.Unlock()
+	return pl.selected
+}
+
+func (pl *planner) selects(id string) bool { return slices.Contains(pl.selection(), id) }
+
+func (pl *planner) setSelection(ids []string) {
+	pl.selectedMu.Lock()
+	defer pl.selectedMu.Unlock()
+	pl.selected = ids
+}
+
 // partial reports whether the selection omits a required check, so that the run cannot certify.
 func (pl *planner) partial() bool {
-	return slices.ContainsFunc(pl.required, func(id string) bool { return !slices.Contains(pl.selected, id) })
+	return slices.ContainsFunc(pl.required, func(id string) bool { return !pl.selects(id) })
 }
 
 // excludes reports whether the profile excludes a check with "!".

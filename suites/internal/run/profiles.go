@@ -167,7 +167,7 @@ const writesCheck = "RES-10"
 
 // selectWritesCheck adds that check to a selection with a fault, unless the profile or the selection excludes it.
 func (pl *planner) selectWritesCheck() {
-	if slices.Contains(pl.required, writesCheck) && !slices.Contains(pl.selected, writesCheck) &&
+	if slices.Contains(pl.required, writesCheck) && !pl.selects(writesCheck) &&
 		slices.ContainsFunc(pl.selected, isLoadedFault) {
 		pl.selected, _ = match(slices.Concat(pl.selected, pl.opts.RunChecks, []string{writesCheck}), conformance.Checks()) // all are valid
 		pl.writesImplied = true

@@ -60,7 +60,7 @@ func (rp *reporter) assemble(ended time.Time) *report.Report {
 	}
 	for _, c := range conformance.Checks() {
 		result, ran := rs.checks[c.ID]
-		selected := slices.Contains(pl.selected, c.ID)
+		selected := pl.selects(c.ID)
 		switch {
 		case ran:
 			r.Checks = append(r.Checks, result)
@@ -77,7 +77,7 @@ func (rp *reporter) assemble(ended time.Time) *report.Report {
 		}
 	}
 	if pl.partial() {
-		r.Chosen = slices.Sorted(slices.Values(pl.selected))
+		r.Chosen = slices.Sorted(slices.Values(pl.selection()))
 	}
 	slices.SortStableFunc(r.Checks, func(a, b report.Check) int { return cmp.Compare(a.ID, b.ID) })
 	return r

@@ -152,7 +152,7 @@ func (rn *runner) prepareCheck(ctx context.Context, c registered, r *conformance
 // schedule prepares the concurrent checks and the progress output.
 func (rn *runner) schedule(checks []registered) {
 	rn.checker.parallel = newParallelRunner(context.Background(), checks, rn.runParallel)
-	shown := progressOptions{verbose: rn.plan.verbose(), target: rn.vault.about, selected: len(rn.plan.selected)}
+	shown := progressOptions{verbose: rn.plan.verbose(), target: rn.vault.about, selected: len(rn.plan.selection())}
 	rn.checker.progress = watch(rn.plan.opts.Out, checks, rn.plan.forecast(checks), shown)
 }
 

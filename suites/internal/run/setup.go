@@ -77,9 +77,9 @@ func (rn *runner) setUpAudit(ctx context.Context) error {
 // prepareProber chooses between a preloaded image and streaming. It obtains the prober before the first check, because
 // compiling it may take longer than a check's timeout, and would compete with the measurements for CPU.
 func (in *inspector) prepareProber(ctx context.Context) error {
-	faults := slices.ContainsFunc(in.plan.selected, isChaos)
+	faults := slices.ContainsFunc(in.plan.selection(), isChaos)
 	ownPods := slices.ContainsFunc(conformance.Checks(), func(c conformance.Check) bool {
-		return c.Concurrency == conformance.OwnPods && slices.Contains(in.plan.selected, c.ID)
+		return c.Concurrency == conformance.OwnPods && in.plan.selects(c.ID)
 	})
 	nodes, err := in.vault.target.Nodes(ctx)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -95,13 +96,20 @@ func TestSpecsProcess(t *testing.T) {
 		registry.Checks[i].Custom = true // see customIt
 	}
 	t.Setenv(prompt.YesEnv, "true") // the developer may run the tests in a terminal
-	u := &suite{limit: goTest{}, setUp: func(s *runner, _ context.Context) error {
+	u := &suite{limit: goTest{}, setUp: func(s *runner, ctx context.Context) error {
 		pretendLoad(s)
 		s.bundleOnce.Do(func() {})
 		s.results.secrets.add(leak.Needle{Name: "key", Value: []byte(fakeSecret)})
 		switch scenario {
 		case "accepted":
 			s.results.accepted = []report.Acceptance{{Check: "RES-01", Reason: "known", Owner: "platform", Until: "2999-01-01"}}
+		case "guarded": // the stop conditions create a Case at any time
+			go func() {
+				for ctx.Err() == nil {
+					s.checker.newCase(conformance.Check{}, nil).Runs("ACT-01")
+					runtime.Gosched()
+				}
+			}()
 		case "unreachable":
 			return errors.New("the API server is unreachable")
 		}
@@ -235,6 +243,15 @@ func TestSpecsFollowTheFiltersOfAUsersSuite(t *testing.T) {
 		if got.report.Verdict != want.verdict || !got.passed {
 			t.Errorf("%s: verdict %q, passed %t; want a pass with %q", filter, got.report.Verdict, got.passed, want.verdict)
 		}
+	}
+}
+
+// The label of the user's suite changes the selection before, during and after the checks. With -race, the process fails
+// if that is not synchronized.
+func TestSelectionIsReadWhileAFilterChangesIt(t *testing.T) {
+	got := runFakes(t, "mounted", "guarded", "-ginkgo.label-filter=e2e")
+	if !got.passed || got.events != allEvents {
+		t.Errorf("events %q, passed %t; want a pass with %q", got.events, got.passed, allEvents)
 	}
 }
 

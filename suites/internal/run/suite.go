@@ -129,16 +129,17 @@ func (u *suite) start(ctx ginkgo.SpecContext) {
 	s := u.runner
 	included, _ := specFilter() // prepare has validated the filters
 	var checks []registered
-	u.requested = s.plan.selected
-	s.plan.selected = nil
+	var ids []string
+	u.requested = s.plan.selection()
 	s.checker.steps = map[string]*stepLog{}
 	for _, one := range u.specs {
 		s.checker.steps[one.Check.ID] = &stepLog{}
 		if slices.Contains(u.requested, one.Check.ID) && included(one) {
 			checks = append(checks, one.registered)
-			s.plan.selected = append(s.plan.selected, one.Check.ID)
+			ids = append(ids, one.Check.ID)
 		}
 	}
+	s.plan.setSelection(ids)
 	s.schedule(checks)
 }
 
@@ -151,9 +152,9 @@ func (u *suite) runSpec(node ginkgo.SpecContext, c registered) {
 	}
 	ctx, cancel := withSpecTimeout(node, time.Until(u.deadline))
 	defer cancel()
-	if !slices.Contains(s.plan.selected, id) {
-		s.checker.parallel.wait(ctx, registry.Checks) // running checks read the selection
-		s.plan.selected = u.requested
+	if !s.plan.selects(id) {
+		s.checker.parallel.wait(ctx, registry.Checks) // the selection must not change during a check
+		s.plan.setSelection(u.requested)
 		u.mispredicted = true
 	}
 	printable := s.results.secrets.printable
@@ -218,8 +219,8 @@ func (u *suite) finish() {
 		defer s.vault.target.LogOut(context.Background()) // last, because the cleanup needs the token
 		skipped := func(id string) bool { _, reached := u.reached.Load(id); return !reached }
 		if u.mispredicted && s.results.interrupted == "" {
-			s.plan.selected = slices.DeleteFunc(slices.Clone(s.plan.selected), skipped)
-		} else if u.ready && slices.ContainsFunc(s.plan.selected, skipped) {
+			s.plan.setSelection(slices.DeleteFunc(slices.Clone(s.plan.selection()), skipped))
+		} else if u.ready && slices.ContainsFunc(s.plan.selection(), skipped) {
 			s.results.interrupt("Ginkgo skipped specs because of --fail-fast, a filter, an interrupt or a timeout")
 		}
 		s.checker.auditRemainingChecks()
