@@ -52,23 +52,23 @@ func logCluster(opts conformance.Options) {
 // returns an error unless the options have a profile, or select checks that inject no fault or are confirmed. A run
 // calls it; call it yourself to report the error before a long setup.
 func RequireProfile(o conformance.Options) error {
-	return requireProfile(o, func() ([]string, error) { return SelectedByFilters(o) })
+	return requireProfile(o, (*planner).leftByFilters)
 }
 
 // requireProfile gets the checks that would run from running.
-func requireProfile(o conformance.Options, running func() ([]string, error)) error {
+func requireProfile(o conformance.Options, running func(*planner) ([]string, error)) error {
 	if o.Profile != "" || o.List {
 		return nil
 	}
-	selected, err := Selected(o)
+	pl, _, err := readOptions(o)
 	if err != nil {
 		return err
 	}
-	ids, err := running()
+	ids, err := running(pl)
 	if err != nil {
 		return err
 	}
-	if len(o.RunChecks) == 0 && o.Tenants.Kubeconfig == "" && len(ids) == len(selected) {
+	if len(o.RunChecks) == 0 && o.Tenants.Kubeconfig == "" && len(ids) == len(pl.selection()) {
 		return errors.New("choose what to test on your Vault: run `vaultproof audit` (read-only) or `vaultproof failover` " +
 			"(faults: all clients of this Vault see outages), or set --profile (Options.Profile in Go) to smoke (no faults) " +
 			"or any (faults and hardening)")
@@ -79,14 +79,6 @@ func requireProfile(o conformance.Options, running func() ([]string, error)) err
 	}
 	return fmt.Errorf("the selected checks inject faults (%s), so all clients of this Vault see outages: "+
 		"confirm that with --profile or --yes, or see the plan with --dry-run", english.ListFirst(faults, 1))
-}
-
-// missingProfile is [RequireProfile] for this suite. Only the filters of a suite that it starts are predictable.
-func (u *suite) missingProfile(opts conformance.Options) error {
-	if u.description == "" {
-		return requireProfile(opts, func() ([]string, error) { return Selected(opts) })
-	}
-	return RequireProfile(opts)
 }
 
 // restConfig loads the kubeconfig that the options select. In a pod without one, it uses the service account.

@@ -23,3 +23,16 @@ func TestOptionsFromCodeRequireAProfileOutsideKind(t *testing.T) {
 	opts.Profile = DefaultProfile
 	g.Expect(RequireProfile(opts)).To(gomega.Succeed())
 }
+
+// The user consents to the plan, so it must have every disruption of the run.
+func TestPlanOfAGameDayIncludesTheRestartTest(t *testing.T) {
+	checks := checksNamed(gameDayRehearsal, gameDayCheck)
+	checks[0].Profiles = conformance.ProfileFailover
+	withCatalogue(t, checks...)
+	g, opts := gomega.NewWithT(t), conformance.DefaultOptions()
+	opts.Profile, opts.GameDay.Faults = failoverProfile, []string{"zone-loss"}
+	pl, err := newPlanner(opts)
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	command := &suite{description: suiteDescription(opts.Profile)}
+	g.Expect(command.running(pl)).To(gomega.ConsistOf(gameDayRehearsal, gameDayCheck))
+}

@@ -85,10 +85,12 @@ func (u *suite) inspect(ctx context.Context, opts conformance.Options) (_ Plan, 
 	if err := s.inspectTarget(ctx); err != nil {
 		return Plan{}, false, err
 	}
-	p, err := u.plan(pl)
+	running, err := u.running(pl)
 	if err != nil {
 		return Plan{}, false, err
 	}
+	pl.setSelection(running)
+	p := pl.preview()
 	if err := s.checkToken(ctx); err != nil {
 		p.Notes = append(p.Notes, "The run would stop before any disruption, because "+err.Error()+".")
 	}
@@ -106,18 +108,13 @@ func (u *suite) inspect(ctx context.Context, opts conformance.Options) (_ Plan, 
 	return p, s.plan.onKind, nil
 }
 
-// plan omits the checks that Ginkgo's filters exclude. In a user's suite it keeps them, because the filters may also
-// match the description and the labels of that suite, which are unknown.
-func (u *suite) plan(pl *planner) (Plan, error) {
+// running returns the selected checks that Ginkgo's filters leave. In a user's suite it returns all of them, because the
+// filters may also match the description and the labels of that suite, which are unknown.
+func (u *suite) running(pl *planner) ([]string, error) {
 	if u.description == "" {
-		return pl.preview(), nil
+		return pl.selection(), nil
 	}
-	included, err := SelectedByFilters(pl.opts)
-	if err != nil {
-		return Plan{}, err
-	}
-	pl.setSelection(included)
-	return pl.preview(), nil
+	return pl.leftByFilters()
 }
 
 func (pl *planner) preview() Plan {

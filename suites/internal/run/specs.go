@@ -108,15 +108,22 @@ func inRunOrder(seed int64) (checks []registered) {
 // SelectedByFilters returns the IDs of [Selected] that Ginkgo's filter flags leave to [Test]. It does not contact a
 // cluster.
 func SelectedByFilters(o conformance.Options) ([]string, error) {
-	selected, selectionErr := Selected(o)
-	included, filterErr := specFilter()
-	profiles, profilesErr := Profiles()
-	if err := cmp.Or(selectionErr, filterErr, profilesErr); err != nil {
+	pl, _, err := readOptions(o)
+	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(selected), func(id string) bool {
+	return pl.leftByFilters()
+}
+
+func (pl *planner) leftByFilters() ([]string, error) {
+	included, filterErr := specFilter()
+	profiles, profilesErr := Profiles()
+	if err := cmp.Or(filterErr, profilesErr); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(pl.selection()), func(id string) bool {
 		c := lookup(id)
-		text := strings.Join([]string{suiteDescription(profileOf(o)), container, c.Check.Area, specText(c)}, " ")
+		text := strings.Join([]string{suiteDescription(pl.opts.Profile), container, c.Check.Area, specText(c)}, " ")
 		return !included(spec{c, text, append(specLabels(c, profiles), container), []types.CodeLocation{c.Location}})
 	}), nil
 }

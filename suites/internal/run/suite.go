@@ -52,7 +52,7 @@ func (u *suite) open(ctx context.Context, opts conformance.Options) {
 		u.err = printList(opts)
 		return
 	}
-	noProfile := u.missingProfile(opts)
+	noProfile := requireProfile(opts, u.running)
 	if noProfile != nil && u.clients.Power == nil {
 		u.verdict, u.err = report.Infrastructure, noProfile
 		return
