@@ -10,6 +10,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"helm.sh/helm/v4/pkg/chart/common"
+	chart "helm.sh/helm/v4/pkg/chart/v2"
+	chartutil "helm.sh/helm/v4/pkg/chart/v2/util"
 )
 
 func TestChartReadsOnlyItsDirectory(t *testing.T) {
@@ -52,5 +56,25 @@ func TestSchemaReadsNoFile(t *testing.T) {
 	set, err := read(t, Options{Chart: chartWith(t, ".", "values.schema.json", `{"$ref": "file://`+outside+`"}`)}, "in.yaml", values)
 	if err != nil || !strings.Contains(set.Notes[0], "refers to another document") {
 		t.Errorf("got %v and %+v", err, set)
+	}
+}
+
+func TestFilesOfAnArchiveAreLimited(t *testing.T) {
+	for size, want := range map[int]string{maxChartFile: "<nil>", maxChartFile + 1: "data is larger than 5 MiB"} {
+		packaged := &chart.Chart{
+			Metadata: &chart.Metadata{APIVersion: chart.APIVersionV2, Name: "packaged", Version: "1.0.0"},
+			Files:    []*common.File{{Name: "data", Data: make([]byte, size)}},
+		}
+		parent := chartWith(t, ".")
+		archive, err := chartutil.Save(packaged, filepath.Join(parent, "charts"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{archive, parent} {
+			_, err := load(name)
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s with a file of %d bytes: got %v, want %s", name, size, err, want)
+			}
+		}
 	}
 }

@@ -61,6 +61,9 @@ func load(name string) (_ *localChart, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("--chart: %s is not a Helm chart (%s): pass a directory with a Chart.yaml, or the archive from helm pull", name, bounded.Sentence(err))
 	}
+	if file := oversizedFile(c); file != "" {
+		return nil, fmt.Errorf("--chart %s: %.200s is larger than %s: remove it", name, file, bounded.Size(maxChartFile))
+	}
 	local := &localChart{Chart: c, path: name}
 	for _, needed := range c.Metadata.Dependencies {
 		local.conditions = append(local.conditions, strings.Fields(strings.ReplaceAll(needed.Condition, ",", " "))...)
@@ -72,6 +75,22 @@ func load(name string) (_ *localChart, err error) {
 		}
 	}
 	return local, nil
+}
+
+// oversizedFile returns a file of a chart or of its dependencies that exceeds maxChartFile, or "". Helm limits only the
+// total size of archives.
+func oversizedFile(c *chart.Chart) string {
+	for _, f := range c.Raw {
+		if len(f.Data) > maxChartFile {
+			return f.Name
+		}
+	}
+	for _, dependency := range c.Dependencies() {
+		if file := oversizedFile(dependency); file != "" {
+			return path.Join("charts", dependency.Name(), file)
+		}
+	}
+	return ""
 }
 
 var logOutput sync.Mutex
