@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Package installer defines and reads flags with package flag. These
+// Packages installer and bounded use flags of package flag. These
 // functions let a flag.FlagSet and a pflag.FlagSet share their values.
 
 // standardFlags returns a set that shares the named flags, which must take a value, with from.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
@@ -46,10 +47,11 @@ func (c *Call) verify(ctx context.Context, path string, requirement evidence.Dem
 		return usageErrorf("--key is required: pass the signer's public key, as in vaultproof verify evidence.json --key public.pem --profile certify")
 	}
 	// An empty value would require nothing, and most likely comes from an unset variable.
-	for _, name := range []string{"digest", "profile", "from", "to"} {
-		if f := c.cmd.Flags().Lookup(name); f.Changed && f.Value.String() == "" {
-			return usageErrorf("--%s is empty: set a value", name)
-		}
+	conditions := []string{"digest", "profile", "from", "to"}
+	given := standardFlags(c.cmd.Flags(), conditions...)
+	markGiven(given, c.cmd.Flags())
+	if err := bounded.RefuseEmptyFlags(given, conditions...); err != nil {
+		return coded{err, exitUsage}
 	}
 	if err := requirement.Check(); err != nil {
 		return coded{err, exitUsage}

@@ -74,6 +74,7 @@ func TestVerify(t *testing.T) {
 		"of this image":      {[]string{good, "-key", public, "-digest", digest}, 0, ""},
 		"of another image":   {[]string{good, "-key", public, "-digest", "sha256:00"}, 1, "does not cover image sha256:00"},
 		"of no image":        {[]string{good, "-key", public, "-digest", ""}, 2, "-digest is empty"},
+		"of a blank image":   {[]string{good, "-key", public, "-digest", " "}, 2, "-digest is empty"},
 		"all conditions met": {[]string{good, "-key", public, "-profile", "upgrade check", "-from", "1.21.1", "-to", "2.0.4", "-max-age", "24h"}, 0, ""},
 		"of another profile": {[]string{good, "-key", public, "-profile", "certify"}, 1, "is for profile upgrade check, but certify is required"},
 		"to another version": {[]string{"-to", "2.1.0", good, "-key", public}, 1, "for an upgrade to 2.0.4, not to 2.1.0"},
