@@ -18,9 +18,7 @@ const undoTimeout = 3 * time.Minute
 
 // changes holds what a run has changed or started in the cluster, and reverts it.
 type changes struct {
-	plan     *planner
-	vault    *subject
-	results  *results
+	core
 	recorder *recorder
 
 	journal       *fault.Journal
@@ -29,10 +27,6 @@ type changes struct {
 	metrics       *alert.Recorder       // nil if metrics are not recorded
 	stopUnsealing func(context.Context) // nil unless the run unseals pods
 	tenantsPaused bool
-}
-
-func newChanges(rec *recorder, journal *fault.Journal) *changes {
-	return &changes{plan: rec.plan, vault: rec.vault, results: rec.results, recorder: rec, journal: journal}
 }
 
 // takeOver reverts the faults of earlier runs, takes the lock on Vault and waits until it has recovered.

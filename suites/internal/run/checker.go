@@ -21,9 +21,7 @@ import (
 
 // checker evaluates one check at a time or several in parallel, with their timeouts and cleanup.
 type checker struct {
-	plan     *planner
-	vault    *subject
-	results  *results
+	core
 	recorder *recorder
 
 	shared      *conformance.Fixtures
@@ -34,10 +32,7 @@ type checker struct {
 }
 
 func newChecker(rec *recorder) *checker {
-	return &checker{
-		plan: rec.plan, vault: rec.vault, results: rec.results, recorder: rec,
-		shared: &conformance.Fixtures{}, stopTimeout: stopTimeout,
-	}
+	return &checker{core: rec.core, recorder: rec, shared: &conformance.Fixtures{}, stopTimeout: stopTimeout}
 }
 
 // checkerOutsideRun returns a checker whose record is not saved, for the static parts of checks.

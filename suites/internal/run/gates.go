@@ -21,9 +21,7 @@ import (
 
 // gates evaluates the restart preconditions before each disruption.
 type gates struct {
-	plan    *planner
-	vault   *subject
-	results *results
+	core
 	checker *checker
 
 	// outsideRun means that a test or a command disrupts Vault. Only library and the findings of lint then apply.
@@ -37,14 +35,12 @@ type gates struct {
 
 // newGates returns the gates of a run: the registered checks that declare one, and the findings of lint.
 func newGates(ck *checker) *gates {
-	return &gates{plan: ck.plan, vault: ck.vault, results: ck.results, checker: ck}
+	return &gates{core: ck.core, checker: ck}
 }
 
 // gatesOutsideRun returns the given gates, and the findings of lint.
 func gatesOutsideRun(ck *checker, library []registered) *gates {
-	g := newGates(ck)
-	g.outsideRun, g.library = true, library
-	return g
+	return &gates{core: ck.core, checker: ck, outsideRun: true, library: library}
 }
 
 // giveFaults is the preparation of a check that only reads.

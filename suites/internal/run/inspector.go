@@ -42,15 +42,9 @@ func (v *subject) proberImage(opts conformance.Options) string {
 
 // inspector finds the Vault, and gives the planner the facts about it and its cluster.
 type inspector struct {
-	plan    *planner
-	vault   *subject
-	results *results
+	core
 	// refusedOutsideKind ends the setup if the options name the kind cluster, but the target is in another one.
 	refusedOutsideKind error
-}
-
-func newInspector(plan *planner, vault *subject, found *results) *inspector {
-	return &inspector{plan: plan, vault: vault, results: found}
 }
 
 // find discovers the target and verifies the RBAC permissions that a run needs. With readOnly it creates nothing.

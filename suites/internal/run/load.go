@@ -24,18 +24,12 @@ import (
 
 // load starts the client load when the first check needs it, and stops it at the end of the run.
 type load struct {
-	plan     *planner
-	vault    *subject
-	results  *results
+	core
 	recorder *recorder
 
 	traffic *traffic // nil until a check needs the load
 	// trafficStopped waits until the load has stopped. It is nil unless the shutdown began before the end of the run.
 	trafficStopped func() error
-}
-
-func newLoad(rec *recorder) *load {
-	return &load{plan: rec.plan, vault: rec.vault, results: rec.results, recorder: rec}
 }
 
 // outsideReadTimeout limits reading the final state of the keys written from outside the cluster.

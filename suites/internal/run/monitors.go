@@ -15,8 +15,7 @@ import (
 
 // monitors observe Vault during its restarts and faults; see conformance.Monitor.
 type monitors struct {
-	plan    *planner
-	results *results
+	core
 	checker *checker
 
 	once    sync.Once
@@ -25,7 +24,7 @@ type monitors struct {
 }
 
 func newMonitors(ck *checker) *monitors {
-	return &monitors{plan: ck.plan, results: ck.results, checker: ck}
+	return &monitors{core: ck.core, checker: ck}
 }
 
 // monitored reports whether the run starts the monitor of a check.

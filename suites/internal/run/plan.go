@@ -73,7 +73,7 @@ func (u *suite) inspect(ctx context.Context, opts conformance.Options) (_ Plan, 
 	if err != nil {
 		return Plan{}, false, err
 	}
-	s := newInspector(pl, newSubject("", nil, u.clients), newResults(files.accepted))
+	s := &inspector{core: core{pl, newSubject("", nil, u.clients), newResults(files.accepted)}}
 	defer func() { s.vault.target.LogOut(ctx) }()
 	if err := s.find(ctx, true); err != nil {
 		return Plan{}, false, s.withOtherObstacles(ctx, err)

@@ -20,9 +20,7 @@ import (
 
 // recorder records what happens to Vault: the timeline, the client history and the evidence of each trial.
 type recorder struct {
-	plan    *planner
-	vault   *subject
-	results *results
+	core
 
 	log       *timeline.Log
 	dir       string // empty outside a run
@@ -36,7 +34,7 @@ type recorder struct {
 }
 
 func newRecorder(plan *planner, vault *subject, found *results, log *timeline.Log, dir string) *recorder {
-	return &recorder{plan: plan, vault: vault, results: found, log: log, dir: dir, started: time.Now()}
+	return &recorder{core: core{plan, vault, found}, log: log, dir: dir, started: time.Now()}
 }
 
 // routingCheck is the check whose budget bounds the promise about routing.

@@ -16,16 +16,14 @@ import (
 
 // reporter derives the report from the results and the record.
 type reporter struct {
-	plan     *planner
-	vault    *subject
-	results  *results
+	core
 	recorder *recorder
 	checker  *checker
 	gates    *gates
 }
 
 func newReporter(g *gates) *reporter {
-	return &reporter{plan: g.plan, vault: g.vault, results: g.results, recorder: g.checker.recorder, checker: g.checker, gates: g}
+	return &reporter{core: g.core, recorder: g.checker.recorder, checker: g.checker, gates: g}
 }
 
 // explained returns the report without a verdict: the results, the promises, and the evidence of each trial.

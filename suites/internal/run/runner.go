@@ -20,11 +20,16 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 )
 
+// core holds what every part of a run uses.
+type core struct {
+	plan    *planner
+	vault   *subject
+	results *results
+}
+
 // runner holds the parts of one run. Each part uses only those above it.
 type runner struct {
-	plan      *planner
-	vault     *subject
-	results   *results
+	core
 	inspector *inspector
 	recorder  *recorder
 	changes   *changes
@@ -44,8 +49,8 @@ func newRunner(rec *recorder, past *archive, journal *fault.Journal) *runner {
 	ck := newChecker(rec)
 	g := newGates(ck)
 	return &runner{
-		plan: rec.plan, vault: rec.vault, results: rec.results, inspector: newInspector(rec.plan, rec.vault, rec.results),
-		recorder: rec, changes: newChanges(rec, journal), load: newLoad(rec), archive: past,
+		core: rec.core, inspector: &inspector{core: rec.core}, recorder: rec, archive: past,
+		changes: &changes{core: rec.core, recorder: rec, journal: journal}, load: &load{core: rec.core, recorder: rec},
 		checker: ck, gates: g, monitors: newMonitors(ck), reporter: newReporter(g),
 	}
 }
