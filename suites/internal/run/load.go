@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
@@ -37,7 +39,8 @@ const outsideReadTimeout = 15 * time.Second
 
 // traffic implements conformance.Load.
 type traffic struct {
-	prober   *probe.Prober
+	*probe.Prober // the load through the Service
+
 	outside  *probe.Outside // nil if Vault is not reachable from outside the cluster
 	fleet    *probe.Fleet   // nil without --load
 	watch    *probe.Watcher
@@ -86,7 +89,7 @@ func (l *load) newTraffic(ctx context.Context) (_ *conformance.Traffic, err erro
 			load.Ways = append(load.Ways, probe.DirectRoute{Route: pod, Pod: pod, Rate: podRate})
 		}
 	}
-	t.prober, err = probe.Start(ctx, l.vault.target.Config, load)
+	t.Prober, err = probe.Start(ctx, l.vault.target.Config, load)
 	if err != nil {
 		return nil, fmt.Errorf("starting the load: %w", err)
 	}
@@ -103,7 +106,7 @@ func (l *load) newTraffic(ctx context.Context) (_ *conformance.Traffic, err erro
 	if err := t.startOutside(ctx, l.vault.runID, uint64(l.plan.seed)); err != nil {
 		l.results.leaveOut("requests from outside the cluster: " + err.Error())
 	}
-	t.watch, err = access.Watch(ctx, t.prober, l.recorder.Sampling(t.prober))
+	t.watch, err = access.Watch(ctx, t.Prober, l.recorder.Sampling(t.Prober))
 	if err != nil {
 		return nil, err
 	}
@@ -126,31 +129,13 @@ const writeShare = 0.25
 // podRate is the number of operations per second sent directly to each pod, bypassing the Service.
 const podRate = 0.5
 
-func (t *traffic) Rate() float64 { return t.prober.Rate() }
-
-func (t *traffic) RateDuring(span timeline.Span) float64 { return t.prober.RateDuring(span) }
-
 func (t *traffic) ReduceRate(ctx context.Context, n int) error {
 	t.reduced = n
-	return t.prober.Thin(ctx, n*max(1, t.loadDivisor))
+	return t.Prober.Thin(ctx, n*max(1, t.loadDivisor))
 }
-
-func (t *traffic) ResetDefaultClient(ctx context.Context) error {
-	return t.prober.ResetDefaultClient(ctx)
-}
-
-func (t *traffic) StopDefaultClient(ctx context.Context) error {
-	return t.prober.StopDefaultClient(ctx)
-}
-
-func (t *traffic) DefaultClient(from, to time.Time) probe.ClientOutages {
-	return t.prober.DefaultClient(from, to)
-}
-
-func (t *traffic) Ops() []history.Op { return t.prober.Ops() }
 
 func (t *traffic) Operations() []probe.Operation {
-	ops := t.prober.Operations()
+	ops := t.Prober.Operations()
 	if t.outside != nil {
 		ops = append(ops, t.outside.Operations()...)
 	}
@@ -158,20 +143,16 @@ func (t *traffic) Operations() []probe.Operation {
 }
 
 func (t *traffic) Latencies(span timeline.Span) []probe.Around {
-	ops := t.prober.Between(span.Start, span.End)
+	ops := t.Prober.Between(span.Start, span.End)
 	if t.outside != nil {
 		ops = append(ops, t.outside.Between(span.Start, span.End)...)
 	}
 	return probe.Latencies(ops, span)
 }
 
-func (t *traffic) Flow(ctx context.Context, d time.Duration) error {
-	return t.prober.Flow(ctx, d)
-}
-
 func (t *traffic) Sync(ctx context.Context) error {
 	if t.drained {
-		return t.prober.Err()
+		return t.Prober.Err()
 	}
 	return t.Flow(ctx, probe.Lag)
 }
@@ -201,7 +182,7 @@ func (t *traffic) writeTo(ctx context.Context, pod, key string) error {
 
 func (t *traffic) Final(ctx context.Context) ([]history.Op, history.Final, error) {
 	t.recorder.sampler.Store(nil)
-	final, readErr := t.prober.Final(ctx)
+	final, readErr := t.Prober.Final(ctx)
 	if readErr != nil && final.Unread == "" {
 		return nil, history.Final{}, readErr
 	}
@@ -238,7 +219,7 @@ func (t *traffic) all() []history.Op {
 	if t.fleet != nil {
 		ops = t.fleet.AppendHistory(ops)
 	}
-	return t.prober.AppendHistory(ops)
+	return t.Prober.AppendHistory(ops)
 }
 
 // finishOutside stops the external load and adds the final state of its keys to final. If that state cannot be read,
@@ -290,17 +271,12 @@ func (l *load) stopTraffic(ctx context.Context) error {
 // inBackground starts work with a timeout of limit, ignoring the cancellation of ctx. wait blocks until it returns.
 func inBackground(ctx context.Context, limit time.Duration, work func(context.Context) error) (wait func() error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
-	var err error
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
+	var background errgroup.Group
+	background.Go(func() error {
 		defer cancel()
-		err = work(ctx)
-	}()
-	return func() error {
-		<-ended
-		return err
-	}
+		return work(ctx)
+	})
+	return background.Wait
 }
 
 func (t *traffic) close(ctx context.Context) error {
@@ -317,8 +293,8 @@ func (t *traffic) close(ctx context.Context) error {
 	if t.fleet != nil {
 		errs = append(errs, t.fleet.Stop(stop))
 	}
-	if t.prober != nil {
-		errs = append(errs, t.prober.Stop(stop), t.save(t.all()))
+	if t.Prober != nil {
+		errs = append(errs, t.Prober.Stop(stop), t.save(t.all()))
 	}
 	return errors.Join(append(errs, t.access.Remove(ctx))...)
 }

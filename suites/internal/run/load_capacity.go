@@ -42,7 +42,7 @@ func (t *traffic) setLoadDivisor(ctx context.Context, n int) error {
 
 func (t *traffic) Shed(ctx context.Context) (restore func()) {
 	_ = t.StopDefaultClient(ctx)
-	_ = t.prober.Thin(ctx, 5*maxLoadDivisor)
+	_ = t.Prober.Thin(ctx, 5*maxLoadDivisor)
 	return func() {
 		t.loadDivisor = maxLoadDivisor
 		_ = t.ReduceRate(context.WithoutCancel(ctx), t.reduced)
@@ -97,15 +97,13 @@ func fitted(limit int, try func(n int) (contention float64, err error)) (loadDiv
 	return loadDivisor, c, nil
 }
 
-func (t *traffic) Lateness(from, to time.Time) time.Duration { return t.prober.Lateness(from, to) }
-
 func (t *traffic) Expired(by time.Time) error { return t.access.Expired(by) }
 
 // compareMachines returns the value of conformance.Traffic.Apart.
 func (t *traffic) compareMachines(ctx context.Context, namespace string) (apart bool, err error) {
-	prober, err := t.target.Client.CoreV1().Pods(namespace).Get(ctx, t.prober.Pod(), metav1.GetOptions{})
+	prober, err := t.target.Client.CoreV1().Pods(namespace).Get(ctx, t.Prober.Pod(), metav1.GetOptions{})
 	if err != nil {
-		return false, fmt.Errorf("reading pod %s/%s: %w", namespace, t.prober.Pod(), err)
+		return false, fmt.Errorf("reading pod %s/%s: %w", namespace, t.Prober.Pod(), err)
 	}
 	vaults, err := t.target.Pods(ctx)
 	if err != nil {

@@ -25,22 +25,18 @@ const (
 	routeForward = "port-forward"
 )
 
-// externalRoute is a route to Vault from the machine that runs the suite.
-type externalRoute struct {
-	route, address, serverName string
-	dial                       func(context.Context) (net.Conn, error)
-}
-
 // externalRouteTo returns the tenants' ingress or, if the run may use none, port-forwards to the Vault pods.
-func externalRouteTo(ctx context.Context, t *target.Target) (externalRoute, error) {
+func externalRouteTo(ctx context.Context, t *target.Target) (probe.OutsideOptions, error) {
 	if !t.Plaintext { // that ingress passes TLS through to Vault
 		endpoint, err := tenancy.OpenIngress(ctx, t)
 		switch {
 		case err == nil && dialIsDenied(ctx, endpoint.Dial): // the documented roles cover only Vault's namespace
 		case err == nil:
-			return externalRoute{route: routeIngress, address: endpoint.Address, serverName: endpoint.Host, dial: endpoint.Dial}, nil
+			return probe.OutsideOptions{
+				Route: routeIngress, Address: endpoint.Address, ServerName: endpoint.Host, Dial: endpoint.Dial,
+			}, nil
 		case !errors.Is(err, tenancy.ErrNoIngress) && !errors.Is(err, ingress.ErrNotDialed):
-			return externalRoute{}, err
+			return probe.OutsideOptions{}, err
 		}
 	}
 	dial := func(ctx context.Context) (net.Conn, error) {
@@ -58,7 +54,7 @@ func externalRouteTo(ctx context.Context, t *target.Target) (externalRoute, erro
 		}
 		return nil, errors.Join(errs...)
 	}
-	return externalRoute{route: routeForward, address: t.Address(), serverName: t.ServerName, dial: dial}, nil
+	return probe.OutsideOptions{Route: routeForward, Address: t.Address(), ServerName: t.ServerName, Dial: dial}, nil
 }
 
 // dialIsDenied reports whether the API server forbids a port-forward. Other errors may be temporary.
@@ -77,20 +73,19 @@ func dialIsDenied(ctx context.Context, dial func(context.Context) (net.Conn, err
 
 // startOutside starts the load from outside the cluster. An error disables only this load.
 func (t *traffic) startOutside(ctx context.Context, runID string, seed uint64) error {
-	e, err := externalRouteTo(ctx, t.target)
+	route, err := externalRouteTo(ctx, t.target)
 	if err != nil {
 		return err
 	}
-	t.outside, err = probe.StartOutside(ctx, t.outsideOptions(e, runID, seed))
+	t.outside, err = probe.StartOutside(ctx, t.outsideOptions(route, runID, seed))
 	return err
 }
 
 // outsideOptions gives the load a prefix that is unique to the run, because the load assumes that its keys are new.
-func (t *traffic) outsideOptions(e externalRoute, runID string, seed uint64) probe.OutsideOptions {
-	return probe.OutsideOptions{
-		Route: e.route, Address: e.address, ServerName: e.serverName, CA: t.access.CA, Dial: e.dial,
-		Token: t.access.Token, Mount: provision.Name, Prefix: "outside/" + runID, Rate: outsideRate, Seed: seed,
-	}
+func (t *traffic) outsideOptions(opts probe.OutsideOptions, runID string, seed uint64) probe.OutsideOptions {
+	opts.CA, opts.Token, opts.Mount = t.access.CA, t.access.Token, provision.Name
+	opts.Prefix, opts.Rate, opts.Seed = "outside/"+runID, outsideRate, seed
+	return opts
 }
 
 // ratePerProber is the number of operations per second that each prober of the fleet sends. It is far below the rate

@@ -144,7 +144,7 @@ func TestOutageClockAgainstPackets(t *testing.T) {
 	var errs []time.Duration
 	for round := range packetRounds {
 		length := 1500*time.Millisecond + time.Duration(round)*3*time.Millisecond
-		d, err := dropPackets(ctx, vault, s.load.traffic.prober.Pod(), length)
+		d, err := dropPackets(ctx, vault, s.load.traffic.Pod(), length)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +154,7 @@ func TestOutageClockAgainstPackets(t *testing.T) {
 		events := s.recorder.log.Events()
 		w := probe.Outage(events, d.setFrom.Add(-probe.Calm), time.Now())
 		const near = 50 * time.Millisecond
-		late := max(s.load.traffic.prober.Lateness(d.setFrom.Add(-near), d.setTo.Add(near)), s.load.traffic.prober.Lateness(d.goneFrom.Add(-near), w.End.Add(near)))
+		late := max(s.load.traffic.Lateness(d.setFrom.Add(-near), d.setTo.Add(near)), s.load.traffic.Lateness(d.goneFrom.Add(-near), w.End.Add(near)))
 		answered := firstAnswer(events, d.goneTo)
 		start, end, err := d.compare(w, max(late, answered))
 		if err != nil {
@@ -162,7 +162,7 @@ func TestOutageClockAgainstPackets(t *testing.T) {
 		}
 		errs = append(errs, max(start, end))
 		t.Logf("dropped for %s, reported %s; the beginning is off by %s beyond %s, the end by %s beyond %s; the prober was late by %s, the first answer took %s, the clock is known within %s",
-			d.goneTo.Sub(d.setTo), w.Length(), start, d.setTo.Sub(d.setFrom), end, d.goneTo.Sub(d.goneFrom), late, answered, s.load.traffic.prober.ClockError())
+			d.goneTo.Sub(d.setTo), w.Length(), start, d.setTo.Sub(d.setFrom), end, d.goneTo.Sub(d.goneFrom), late, answered, s.load.traffic.ClockError())
 	}
 	slices.Sort(errs)
 	t.Logf("errors of %d outages: %s", packetRounds, errs)

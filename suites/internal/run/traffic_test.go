@@ -21,7 +21,7 @@ import (
 
 func TestExternalLoadUsesUniqueKeysForEachRun(t *testing.T) {
 	load := &traffic{target: &target.Target{}, access: &provision.Access{}}
-	first, second := load.outsideOptions(externalRoute{}, "a", 1), load.outsideOptions(externalRoute{}, "b", 1)
+	first, second := load.outsideOptions(probe.OutsideOptions{}, "a", 1), load.outsideOptions(probe.OutsideOptions{}, "b", 1)
 	if first.Prefix == second.Prefix {
 		t.Errorf("two runs write from outside below %s", first.Prefix)
 	}
