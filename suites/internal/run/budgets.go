@@ -12,7 +12,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // Budgets maps check IDs to their budgets.
@@ -186,15 +185,8 @@ func routingAllowance(delay time.Duration) time.Duration {
 	return (delay + time.Second - 1).Truncate(time.Second) - defaultRoutingDelay
 }
 
-// withRouting adds an allowance to the budgets of outages that end when the Service routes to another pod.
-func (b Budgets) withRouting(allowance time.Duration, t target.Traits) Budgets {
-	extended := maps.Clone(b)
-	// With the sidecar's handover, the old pod forwards requests until the Service has switched.
-	extended.addRoutingDelay(allowance, !t.Fence)
-	return extended
-}
-
-// addRoutingDelay extends those budgets in place, and their medians if toMedian is true.
+// addRoutingDelay extends the budgets of outages that end when the Service routes to another pod, and their medians if
+// toMedian is true.
 func (b Budgets) addRoutingDelay(delay time.Duration, toMedian bool) {
 	for id, budget := range b {
 		if budget.Election == 0 || budget.BeforeRouting {

@@ -25,7 +25,9 @@ func (b Budgets) effective(
 	own Budgets, t target.Traits, routing time.Duration, selected []string,
 ) (_ Budgets, longer []string, remark string) {
 	extended, _ := b.forVault(t, selected) // a check in the file may inherit its median from these
-	extended = extended.withRouting(routing, t)
+	extended = maps.Clone(extended)
+	// With the sidecar's handover, the old pod forwards requests until the Service has switched.
+	extended.addRoutingDelay(routing, !t.Fence)
 	_, remark = b.forVault(t, own.omitFrom(selected))
 	all := extended.with(own)
 	for _, id := range slices.Sorted(slices.Values(selected)) {

@@ -139,13 +139,13 @@ func (rec *recorder) recordSettings(ctx context.Context) {
 	for _, e := range diagnose.Settings(pods[0], t.Container, files, dataPath) {
 		rec.log.Append(e)
 	}
-	services, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	services, err := t.Services(ctx)
 	if err != nil {
 		return
 	}
 	// Discovery ignores an active Service that selects no pod.
 	relevant := append(timeline.Subjects(rec.log.Events(), timeline.Service), t.StatefulSet+t.Deployment+"-active")
-	for _, service := range services.Items {
+	for _, service := range services {
 		e, narrow := diagnose.NarrowSelector(service, pods, t.ActiveLabel)
 		if narrow && slices.Contains(relevant, service.Name) {
 			rec.log.Append(e)

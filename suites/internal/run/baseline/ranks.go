@@ -11,9 +11,10 @@ const exactUpTo = 60
 
 // ranks holds the joint ranking of two samples.
 type ranks struct {
-	doubled []int // twice the rank of each value, sorted; ties share their average rank
-	n, m    int   // the sizes of the first and second sample
-	sum     int   // the sum of the first sample's doubled ranks
+	doubled []int   // twice the rank of each value, sorted; ties share their average rank
+	n, m    int     // the sizes of the first and second sample
+	sum     int     // the sum of the first sample's doubled ranks
+	ties    float64 // the sum of t³ - t over each group of t equal values
 }
 
 func rank(x, y []float64) ranks {
@@ -29,6 +30,8 @@ func rank(x, y []float64) ranks {
 		for range j - i {
 			r.doubled = append(r.doubled, i+1+j)
 		}
+		t := float64(j - i)
+		r.ties += t*t*t - t
 		i = j
 	}
 	for _, v := range x {
@@ -91,17 +94,7 @@ func upperTail(z float64) float64 { return math.Erfc(z/math.Sqrt2) / 2 }
 func (r ranks) moments() (excess, variance float64) {
 	n, m := float64(r.n), float64(r.m)
 	all := n + m
-	ties := 0.0
-	for i := 0; i < len(r.doubled); {
-		j := i
-		for j < len(r.doubled) && r.doubled[j] == r.doubled[i] {
-			j++
-		}
-		t := float64(j - i)
-		ties += t*t*t - t
-		i = j
-	}
-	return float64(r.sum)/2 - n*(all+1)/2, n * m / 12 * (all + 1 - ties/(all*(all-1)))
+	return float64(r.sum)/2 - n*(all+1)/2, n * m / 12 * (all + 1 - r.ties/(all*(all-1)))
 }
 
 // least returns the smallest p-value possible for these values, which occurs if the first sample has the highest ones.

@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,12 +48,7 @@ type file struct {
 	Statement string `json:"_type"`
 }
 
-func (f *file) envelope() *dsse.Envelope {
-	if f.Bundled != nil {
-		return f.Bundled
-	}
-	return &f.Envelope
-}
+func (f *file) envelope() *dsse.Envelope { return cmp.Or(f.Bundled, &f.Envelope) }
 
 // Verify reads the evidence at path and verifies its signature with the public key.
 func Verify(ctx context.Context, path string, key dsse.Verifier) (*Claim, error) {
