@@ -159,13 +159,13 @@ func (c *Call) runSuites(ctx context.Context, opts conformance.Options, tenants 
 	}
 	verdict, err := run.Command(ctx, opts, clients)
 	if err != nil && (opts.DryRun || errors.Is(err, run.ErrDeclined)) && verdict != "" { // nothing ran
-		return WithExitCode(err, report.ExitCode(verdict))
+		return coded{err, report.ExitCode(verdict)}
 	}
 	if err != nil && (verdict == "" || report.ExitCode(verdict) == 0) {
 		return err // a run that was not saved certifies nothing
 	}
 	if verdict != "" && report.ExitCode(verdict) != 0 {
-		return WithExitCode(errors.Join(err, fmt.Errorf("verdict: %s", verdict)), report.ExitCode(verdict))
+		return coded{errors.Join(err, fmt.Errorf("verdict: %s", verdict)), report.ExitCode(verdict)}
 	}
 	return nil
 }

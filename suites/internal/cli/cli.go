@@ -33,20 +33,23 @@ type coded struct {
 
 func (c coded) Unwrap() error { return c.error }
 
-// WithExitCode makes err end the program with code instead of 1.
-func WithExitCode(err error, code int) error { return coded{err, code} }
+// withCode makes err end the program with code instead of 1. It returns nil if err is nil.
+func withCode(err error, code int) error {
+	if err == nil {
+		return nil
+	}
+	return coded{err, code}
+}
 
 // ExitCode returns the exit code of the program for err, which may be nil.
 func ExitCode(err error) int {
-	var own coded
-	switch {
-	case err == nil:
+	if err == nil {
 		return 0
-	case errors.As(err, &own):
-		return own.code
-	default:
-		return exitFailed
 	}
+	if own, ok := errors.AsType[coded](err); ok {
+		return own.code
+	}
+	return exitFailed
 }
 
 // usageErrorf reports a mistake on the command line.

@@ -56,17 +56,13 @@ JUnit and evidence apply too.`,
 	for _, group := range [][]string{clusterFlags, vaultFlags, tokenFlags, {"cluster-name", "evidence", "key", "images", "registry", "artifacts", "output"}} {
 		d.use(cmd, group...)
 	}
-	cmd.RunE = d.action(func(ctx context.Context) error {
-		defer d.console.ShowSteps()()
-		err := d.readOutputOptions()
-		if err == nil {
-			err = d.execute(ctx, func() error { return errors.Join(validateCopies(), d.validate()) }, d.run)
+	validate := func() error {
+		if err := d.readOutputOptions(); err != nil {
+			return err
 		}
-		if err != nil && !d.recorded {
-			d.recordNoResult(err)
-		}
-		return err
-	})
+		return errors.Join(validateCopies(), d.validate())
+	}
+	cmd.RunE = d.action(func(ctx context.Context) error { return d.execute(ctx, validate, d.run) })
 	callWithFlags(job, cmd, "context kubeconfig namespace keys-file max-age target manifests allow-seal-access timeout artifacts output")
 	job.Args = cobra.ArbitraryArgs
 	return job

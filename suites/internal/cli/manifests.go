@@ -103,13 +103,10 @@ func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlag
 
 // withSandboxCode gives an error of package sandbox the exit code of its class.
 func withSandboxCode(err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, sandbox.ErrManifests):
+	if errors.Is(err, sandbox.ErrManifests) {
 		return coded{err, exitUsage}
 	}
-	return coded{err, exitInfrastructure}
+	return withCode(err, exitInfrastructure)
 }
 
 // certifyManifests runs the suites on a Vault that it deploys from --manifests.

@@ -60,12 +60,7 @@ func (u *upgradeCall) subcommand(cmd *cobra.Command, validate func() error, do f
 		if err := u.readOptions(); err != nil {
 			return err
 		}
-		defer u.console.ShowSteps()()
-		err := u.execute(ctx, validate, do)
-		if err != nil && !u.recorded && !u.dryRun {
-			u.recordNoResult(err)
-		}
-		return err
+		return u.execute(ctx, validate, do)
 	})
 	cmd.Flags().StringVar(&u.check.To, "to", "", "`VERSION` or image to upgrade to, such as 2.0.4 (required)")
 	cmd.Flags().StringVar(&u.junit, "junit", "", "write the results as JUnit XML to `FILE`")
@@ -93,19 +88,22 @@ func (u *upgradeCall) readOutputOptions() (err error) {
 	if err == nil && u.options.Evidence != "" && !u.dryRun {
 		err = evidence.Prepare(u.options.Evidence)
 	}
-	if err != nil {
-		return coded{err, exitUsage}
-	}
-	return nil
+	return withCode(err, exitUsage)
 }
 
-func (u *upgradeCall) execute(ctx context.Context, validate func() error, do func(context.Context) error) error {
+// execute calls validate, unless it is nil, and then do.
+func (u *upgradeCall) execute(ctx context.Context, validate func() error, do func(context.Context) error) (err error) {
+	defer u.console.ShowSteps()()
 	if validate != nil {
-		if err := validate(); err != nil {
-			return coded{err, exitUsage}
-		}
+		err = withCode(validate(), exitUsage)
 	}
-	return do(ctx)
+	if err == nil {
+		err = do(ctx)
+	}
+	if err != nil && !u.recorded && !u.dryRun {
+		u.recordNoResult(err)
+	}
+	return err
 }
 
 // requireCluster fails if neither the user's cluster nor the kind cluster is available.
@@ -149,6 +147,14 @@ func (u *upgradeCall) onVault(ctx context.Context, do func(context.Context, *tar
 	return do(ctx, t)
 }
 
+// printStep prints the result of a step as JSON, or else its summary.
+func (u *upgradeCall) printStep[T any](result T, summary func() *report.Report) error {
+	if u.json {
+		return printJSON(u.Out, result)
+	}
+	return u.printSummary(summary())
+}
+
 // printSummary prints a result as text.
 func (u *upgradeCall) printSummary(r *report.Report) error {
 	if u.verbose {
@@ -181,13 +187,21 @@ func (u *upgradeCall) publish(ctx context.Context, r *report.Report) error {
 
 // withVerdictCode gives the last line of a report, and any failure to write that report, their exit code.
 func withVerdictCode(r *report.Report, verdictErr, outputErr error) error {
-	switch {
-	case verdictErr != nil:
+	if verdictErr != nil {
 		return coded{errors.Join(verdictErr, outputErr), report.ExitCode(r.Verdict)}
-	case outputErr != nil:
-		return coded{outputErr, exitInconclusive}
 	}
-	return nil
+	return withCode(outputErr, exitInconclusive)
+}
+
+// withAnswerCode returns the last line for an answer other than GO, with its exit code.
+func withAnswerCode(answer upgrade.Answer, no, cannotTell error) error {
+	switch answer {
+	case upgrade.Go:
+		return nil
+	case upgrade.No:
+		return coded{no, exitFailed}
+	}
+	return coded{cannotTell, exitInconclusive}
 }
 
 func (u *upgradeCall) printReport(r *report.Report) error {
@@ -212,10 +226,7 @@ func (u *upgradeCall) recordStep(ctx context.Context, t *target.Target, build fu
 	if err == nil {
 		err = u.record(ctx, build(about))
 	}
-	if err != nil {
-		return coded{err, exitInconclusive}
-	}
-	return nil
+	return withCode(err, exitInconclusive)
 }
 
 // recordNoResult overwrites the JUnit file, so that CI does not mistake an earlier result for this one.

@@ -67,12 +67,7 @@ func (u *upgradeCall) checkUpgrade(ctx context.Context, t *target.Target) error 
 	if err != nil {
 		return coded{err, exitInconclusive}
 	}
-	if u.json {
-		err = printJSON(u.Out, checkJSON{result.Answer(), result})
-	} else {
-		err = u.printSummary(result.Summary())
-	}
-	if err != nil {
+	if err := u.printStep(checkJSON{result.Answer(), result}, result.Summary); err != nil {
 		return err
 	}
 	if err := u.record(ctx, result.Report()); err != nil {
@@ -81,12 +76,8 @@ func (u *upgradeCall) checkUpgrade(ctx context.Context, t *target.Target) error 
 	if err := u.writeAccepted(result.Report()); err != nil {
 		return err
 	}
-	switch result.Answer() {
-	case upgrade.Go:
-		return nil
-	case upgrade.No:
-		return coded{fmt.Errorf("do not upgrade from %s to %s yet: fix the findings first", result.From, result.To), exitFailed}
-	default:
-		return coded{fmt.Errorf("cannot determine whether the upgrade from %s to %s is safe: see what could not be checked", result.From, result.To), exitInconclusive}
-	}
+	return withAnswerCode(result.Answer(),
+		fmt.Errorf("do not upgrade from %s to %s yet: fix the findings first", result.From, result.To),
+		fmt.Errorf("cannot determine whether the upgrade from %s to %s is safe: see what could not be checked",
+			result.From, result.To))
 }

@@ -55,23 +55,13 @@ func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, ba
 	})
 }
 
-func (u *upgradeCall) concludeRehearsal(ctx context.Context, result *rollout.Result, about report.Target) (err error) {
-	if u.json {
-		err = printJSON(u.Out, result)
-	} else {
-		err = u.printSummary(result.Summary())
-	}
-	if err != nil {
+func (u *upgradeCall) concludeRehearsal(ctx context.Context, result *rollout.Result, about report.Target) error {
+	if err := u.printStep(result, result.Summary); err != nil {
 		return err
 	}
 	if err := u.record(context.WithoutCancel(ctx), result.Report(about)); err != nil {
 		return coded{err, exitInconclusive}
 	}
-	switch result.Answer {
-	case upgrade.Go:
-		return nil
-	case upgrade.No:
-		return coded{errors.New("do not deploy the new manifests: see the reasons"), exitFailed}
-	}
-	return coded{errors.New("cannot determine whether the new manifests are safe: see the reasons"), exitInconclusive}
+	return withAnswerCode(result.Answer, errors.New("do not deploy the new manifests: see the reasons"),
+		errors.New("cannot determine whether the new manifests are safe: see the reasons"))
 }

@@ -161,27 +161,21 @@ func (u *upgradeCall) rehearse(ctx context.Context, t *target.Target, opts rehea
 		return coded{err, exitInfrastructure}
 	case err != nil:
 		return coded{err, exitInconclusive}
-	case u.json:
-		err = printJSON(u.Out, result)
-	default:
-		err = u.printSummary(result.Summary())
 	}
-	if err != nil {
+	if err := u.printStep(result, result.Summary); err != nil {
 		return err
 	}
 	if err := u.recordStep(ctx, t, result.Report); err != nil {
 		return err
 	}
-	switch {
-	case result.Answer == upgrade.Go:
-		return nil
-	case result.Drill && result.Answer == upgrade.No:
-		return coded{fmt.Errorf("this Vault cannot be restored from %s: see what failed", opts.Snapshot), exitFailed}
-	case result.Drill:
-		return coded{fmt.Errorf("cannot determine whether this Vault can be restored from %s: see what could not be tested", opts.Snapshot), exitInconclusive}
-	case result.Answer == upgrade.No:
-		return coded{fmt.Errorf("do not upgrade from %s to %s yet: see what failed on the copies", result.From, u.check.To), exitFailed}
-	default:
-		return coded{fmt.Errorf("cannot determine whether the upgrade from %s to %s is safe: see what could not be tested", result.From, u.check.To), exitInconclusive}
+	if result.Drill {
+		return withAnswerCode(result.Answer,
+			fmt.Errorf("this Vault cannot be restored from %s: see what failed", opts.Snapshot),
+			fmt.Errorf("cannot determine whether this Vault can be restored from %s: see what could not be tested",
+				opts.Snapshot))
 	}
+	return withAnswerCode(result.Answer,
+		fmt.Errorf("do not upgrade from %s to %s yet: see what failed on the copies", result.From, u.check.To),
+		fmt.Errorf("cannot determine whether the upgrade from %s to %s is safe: see what could not be tested",
+			result.From, u.check.To))
 }

@@ -116,7 +116,7 @@ func logProgress(format string, args ...any) { slog.Info(fmt.Sprintf(format, arg
 func (u *upgradeCall) finishRollout(ctx context.Context, t *target.Target, r *rollout.Result, failed error) error {
 	if r != nil {
 		recordErr := u.recordRollout(ctx, t, r)
-		if err := u.printRollout(r); err != nil {
+		if err := u.printStep(r, r.Summary); err != nil {
 			return err
 		}
 		if recordErr != nil && failed == nil {
@@ -132,15 +132,11 @@ func (u *upgradeCall) finishRollout(ctx context.Context, t *target.Target, r *ro
 		return nil
 	case r.DryRun != nil:
 		refusal := fmt.Errorf("the upgrade from %s to %s would not start: %s", r.From, r.To, r.Reasons[0])
-		if r.Answer == upgrade.No {
-			return coded{refusal, exitFailed}
-		}
-		return coded{refusal, exitInconclusive}
-	case r.Answer == upgrade.No:
-		return coded{fmt.Errorf("the upgrade from %s to %s failed: %s", r.From, r.To, r.Reasons[0]), exitFailed}
-	default:
-		return coded{fmt.Errorf("cannot determine whether the upgrade from %s to %s succeeded: %s", r.From, r.To, r.Reasons[0]), exitInconclusive}
+		return withAnswerCode(r.Answer, refusal, refusal)
 	}
+	return withAnswerCode(r.Answer,
+		fmt.Errorf("the upgrade from %s to %s failed: %s", r.From, r.To, r.Reasons[0]),
+		fmt.Errorf("cannot determine whether the upgrade from %s to %s succeeded: %s", r.From, r.To, r.Reasons[0]))
 }
 
 // recordRollout writes the report to the artifacts, and to the files of --junit and --evidence.
@@ -160,11 +156,4 @@ func (u *upgradeCall) recordRollout(ctx context.Context, t *target.Target, r *ro
 		return aboutErr
 	}
 	return u.record(ctx, evaluated)
-}
-
-func (u *upgradeCall) printRollout(r *rollout.Result) error {
-	if u.json {
-		return printJSON(u.Out, r)
-	}
-	return u.printSummary(r.Summary())
 }
