@@ -19,7 +19,6 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/target/places"
 )
 
@@ -61,15 +60,7 @@ func (c *Call) leakscan(ctx context.Context, disks bool) error {
 
 // scanOptions selects the locations to search.
 func (c *Call) scanOptions(ctx context.Context, disks bool) (places.Options, error) {
-	vault, err := c.targetOptions()
-	if err != nil {
-		return places.Options{}, err
-	}
-	config, err := c.restConfig()
-	if err != nil {
-		return places.Options{}, err
-	}
-	t, err := target.Find(ctx, config, vault)
+	t, err := c.findVault(ctx, false)
 	if err != nil {
 		return places.Options{}, err
 	}
@@ -115,7 +106,6 @@ func accessLog(custody secretmanager.AdminClient) places.Source {
 
 // printScan prints the searched locations and the findings. It never prints a secret.
 func printScan(out io.Writer, report leak.Report) error {
-	findings := map[string]int{}
 	table := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(table, "LOCATION\tMB\tPLANTED SECRET\tSEARCHED")
 	for _, p := range report.Places {
@@ -128,22 +118,21 @@ func printScan(out io.Writer, report leak.Report) error {
 		}
 		bounded.Fprintf(table, "%s\t%.1f\t%s\t%s\n", p.Name, float64(p.Bytes)/1e6, control, searched)
 	}
-	for _, f := range report.Findings {
-		findings[f.String()]++
-	}
 	if err := table.Flush(); err != nil {
 		return fmt.Errorf("printing the locations: %w", err)
 	}
+	printed := map[string]bool{}
 	for _, f := range report.Findings {
-		if n := findings[f.String()]; n > 0 {
-			delete(findings, f.String()) // prints each finding once
-			word := "FOUND"
-			if f.Needle == "" {
-				word = "NOT READ"
-			}
-			if _, err := bounded.Fprintf(out, "%s %s\n", word, f); err != nil {
-				return fmt.Errorf("printing the findings: %w", err)
-			}
+		if printed[f.String()] {
+			continue
+		}
+		printed[f.String()] = true
+		word := "FOUND"
+		if f.Needle == "" {
+			word = "NOT READ"
+		}
+		if _, err := bounded.Fprintf(out, "%s %s\n", word, f); err != nil {
+			return fmt.Errorf("printing the findings: %w", err)
 		}
 	}
 	_, err := fmt.Fprintf(out, "Searched for %d secrets in all encodings: %.1f MB in %s\n",

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/mitchellh/go-wordwrap"
 )
 
 const (
@@ -16,20 +18,8 @@ const (
 )
 
 // wrap breaks a paragraph into lines that fit a terminal.
-func wrap(paragraph string) string { return strings.Join(wrapWords(paragraph, paragraphWidth), "\n") }
-
-// wrapWords breaks text between words. A word that exceeds the width gets a line of its own.
-func wrapWords(text string, width int) []string {
-	var lines []string
-	for word := range strings.FieldsSeq(text) {
-		last := len(lines) - 1
-		if last >= 0 && utf8.RuneCountInString(lines[last]+" "+word) <= width {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, word)
-		}
-	}
-	return lines
+func wrap(paragraph string) string {
+	return wordwrap.WrapString(strings.Join(strings.Fields(paragraph), " "), paragraphWidth)
 }
 
 // table has rows with the same number of cells. The cells may contain any text from the cluster.
@@ -101,11 +91,11 @@ func (t table) widths() []int {
 	return widths
 }
 
-// wrapCell is wrapWords, but also splits a word that exceeds the width.
+// wrapCell breaks text between words, and splits a word that exceeds the width.
 func wrapCell(text string, width int) []string {
 	var parts []string
-	for _, line := range wrapWords(text, width) {
-		for part := range slices.Chunk([]rune(line), width) {
+	for line := range strings.Lines(wordwrap.WrapString(text, uint(width))) {
+		for part := range slices.Chunk([]rune(strings.TrimSuffix(line, "\n")), width) {
 			parts = append(parts, string(part))
 		}
 	}
