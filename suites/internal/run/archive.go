@@ -15,8 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/secure-systems-lab/go-securesystemslib/dsse"
-
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -30,13 +28,8 @@ type archive struct {
 	plan    *planner
 	started time.Time
 
-	baseline *report.Report   // nil without a baseline
-	signer   dsse.Signer      // signs the evidence; nil if it is unsigned
-	earlier  []*report.Report // the earlier runs of this profile, oldest first
-}
-
-func newArchive(plan *planner, files inputs, started time.Time) *archive {
-	return &archive{plan: plan, started: started, baseline: files.baseline, signer: files.signer}
+	inputs
+	earlier []*report.Report // the earlier runs of this profile, oldest first
 }
 
 // compare adds the comparisons with the baseline and with the earlier runs.

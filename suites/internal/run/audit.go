@@ -13,7 +13,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
-	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -55,15 +54,11 @@ func (pl *planner) isAudit() (bool, error) {
 
 // inspectForAudit inspects a Vault that is only read. The run takes no lock, reverts no earlier faults and records no
 // metrics, because that requires a token of its own.
-func (in *inspector) inspectForAudit(ctx context.Context) (err error) {
-	in.vault.faults, err = fault.NewEnv(in.vault.target.Config, in.vault.target.Namespace, in.vault.target.Container, in.vault.runID, nil)
-	if err != nil {
-		return err
-	}
+func (in *inspector) inspectForAudit(ctx context.Context) error {
 	if in.vault.target.HasAdminToken() {
 		in.results.secrets.read(ctx, in.vault.target)
 	}
-	return in.inspectTarget(ctx)
+	return in.inspectWithoutLock(ctx)
 }
 
 // An audit reports what lint would report for the same objects: it runs the static part of every check on them.

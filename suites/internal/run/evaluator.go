@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -20,14 +19,11 @@ func NewEvaluator(ctx context.Context, t *target.Target, opts conformance.Option
 	plan := plannerOutsideRun(opts, target.Traits{})
 	plan.audit = t.ReadsOnly() || opts.Profile == auditProfile
 	rec := newRecorder(plan, newSubject("", t, clients), newResults(nil), timeline.New(nil), "")
-	rn := newRunner(rec, newArchive(plan, inputs{}, rec.started), nil)
+	rn := newRunner(rec, &archive{plan: plan, started: rec.started}, nil)
 	if t.ReadsOnly() {
 		err = rn.setUpAudit(ctx)
 	} else {
-		rn.vault.faults, err = fault.NewEnv(t.Config, t.Namespace, t.Container, "", nil)
-		if err == nil {
-			err = rn.inspector.inspectTarget(ctx)
-		}
+		err = rn.inspector.inspectWithoutLock(ctx)
 	}
 	if err != nil {
 		return nil, err

@@ -81,6 +81,16 @@ func (in *inspector) find(ctx context.Context, readOnly bool) error {
 	return in.vault.target.MustAllow(ctx, needed)
 }
 
+// inspectWithoutLock is inspectTarget for a caller that injects no fault, and so has neither a lock nor a journal.
+func (in *inspector) inspectWithoutLock(ctx context.Context) (err error) {
+	t := in.vault.target
+	in.vault.faults, err = fault.NewEnv(t.Config, t.Namespace, t.Container, in.vault.runID, nil)
+	if err != nil {
+		return err
+	}
+	return in.inspectTarget(ctx)
+}
+
 // inspectTarget collects the information that determines which checks run, and how. It only reads.
 func (in *inspector) inspectTarget(ctx context.Context) (err error) {
 	in.vault.about, err = describe(ctx, in.vault.target)

@@ -13,7 +13,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -78,11 +77,7 @@ func (u *suite) inspect(ctx context.Context, opts conformance.Options) (_ Plan, 
 	if err := s.find(ctx, true); err != nil {
 		return Plan{}, false, s.withOtherObstacles(ctx, err)
 	}
-	s.vault.faults, err = fault.NewEnv(s.vault.target.Config, s.vault.target.Namespace, s.vault.target.Container, "", nil)
-	if err != nil {
-		return Plan{}, false, err
-	}
-	if err := s.inspectTarget(ctx); err != nil {
+	if err := s.inspectWithoutLock(ctx); err != nil {
 		return Plan{}, false, err
 	}
 	running, err := u.running(pl)

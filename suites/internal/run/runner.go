@@ -67,7 +67,7 @@ func openRun(opts conformance.Options, clients Clients) (*runner, error) {
 			return nil, err
 		}
 	}
-	past := newArchive(plan, files, started)
+	past := &archive{plan: plan, started: started, inputs: files}
 	past.readEarlier()
 	if err := past.dropOld(); err != nil {
 		slog.Warn("cannot delete old runs", "reason", err.Error())

@@ -45,7 +45,7 @@ func (g given) runner() *runner {
 	}
 	rec := newRecorder(plan, newSubject(g.runID, g.target, g.clients), newResults(g.accepted), cmp.Or(g.log, timeline.New(nil)), g.dir)
 	rec.started, rec.results.interrupted = g.started, g.interrupted
-	return newRunner(rec, newArchive(plan, inputs{baseline: g.baseline}, g.started), g.journal)
+	return newRunner(rec, &archive{plan: plan, started: g.started, inputs: inputs{baseline: g.baseline}}, g.journal)
 }
 
 var checkID = regexp.MustCompile(`^[A-Z]{3,4}-[0-9]{2}$`)
