@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -53,9 +54,8 @@ JUnit and evidence apply too.`,
 	d.manifests.addTo(cmd, "take Vault's configuration from the rendered manifests in `PATH`, and run the drill on kind")
 	validateCopies := d.addCopyFlags(cmd, &d.opts.Rehearsal)
 	d.useAs(cmd, "accepted", "YAML `FILE` of accepted findings, of which only "+upgrade.RehearseKeysID+" applies")
-	for _, group := range [][]string{clusterFlags, vaultFlags, tokenFlags, {"cluster-name", "evidence", "key", "images", "registry", "artifacts", "output"}} {
-		d.use(cmd, group...)
-	}
+	d.use(cmd, slices.Concat(clusterFlags, vaultFlags, tokenFlags)...)
+	d.use(cmd, "cluster-name", "evidence", "key", "images", "registry", "artifacts", "output")
 	validate := func() error {
 		if err := d.readOutputOptions(); err != nil {
 			return err

@@ -8,12 +8,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-const auditName, failoverName = "audit", "failover"
+// This file has the commands of the main jobs. Most call a more general command, and have a shorter help.
 
-// jobCommands returns the commands of the main jobs. Most call a more general command, and have a shorter help.
-func (c *Call) jobCommands() []*cobra.Command {
-	return []*cobra.Command{c.auditCommand(), c.failoverCommand(), c.gateCommand(), c.drillCommand()}
-}
+const auditName, failoverName = "audit", "failover"
 
 func (c *Call) auditCommand() *cobra.Command {
 	return c.withProfile(&cobra.Command{

@@ -68,6 +68,17 @@ func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set,
 	return set, nil
 }
 
+// readChange reads the deployed and the new manifests. Without --base, they are the same.
+func (c *Call) readChange(m manifestFlags, basePath string) (base, next *manifest.Set, err error) {
+	if c.cmd.Flags().Changed("base") {
+		base, err = c.readManifests(m, "base", basePath)
+	}
+	if err == nil {
+		next, err = c.readManifests(m, manifestsFlag, m.path)
+	}
+	return cmp.Or(base, next), next, err
+}
+
 // newSandbox plans a sandbox. If vaultVersion is empty, the manifests select the version.
 func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, m manifestFlags, vaultVersion string) (*sandbox.Sandbox, error) {
 	s, err := sandbox.New(ctx, set, sandbox.Options{

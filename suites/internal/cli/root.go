@@ -56,7 +56,8 @@ func (c *Call) commandTree() *cobra.Command {
 	).Replace(root.UsageTemplate()))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageErrorf("%v%s", err, seeHelp(cmd)) })
 
-	addGroup(root, "Test a Vault:", append(c.jobCommands(), c.lintCommand(), c.certifyCommand())...)
+	addGroup(root, "Test a Vault:", c.auditCommand(), c.failoverCommand(), c.gateCommand(), c.drillCommand(),
+		c.lintCommand(), c.certifyCommand())
 	addGroup(root, "Prepare, inspect and upgrade a Vault:", c.setupCommand(), c.describeCommand(), c.leakscanCommand(),
 		c.upgradeCommand(), c.recoverCommand())
 	addGroup(root, "Work with results:", c.explainCommand(), c.historyCommand(), c.retrieveCommand(), c.rejudgeCommand(), c.verifyCommand())

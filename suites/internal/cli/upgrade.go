@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
@@ -65,10 +66,8 @@ func (u *upgradeCall) subcommand(cmd *cobra.Command, validate func() error, do f
 	cmd.Flags().StringVar(&u.check.To, "to", "", "`VERSION` or image to upgrade to, such as 2.0.4 (required)")
 	cmd.Flags().StringVar(&u.junit, "junit", "", "write the results as JUnit XML to `FILE`")
 	cmd.Flags().BoolVar(&u.json, "json", false, "same as --output json")
-	for _, group := range [][]string{clusterFlags, vaultFlags, tokenFlags, {"cluster-name", "evidence", "key", "registry", "output"}} {
-		u.use(cmd, group...)
-	}
-	return cmd
+	u.use(cmd, slices.Concat(clusterFlags, vaultFlags, tokenFlags)...)
+	return u.use(cmd, "cluster-name", "evidence", "key", "registry", "output")
 }
 
 func (u *upgradeCall) readOptions() error {

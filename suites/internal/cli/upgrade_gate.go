@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
-	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
@@ -136,7 +134,7 @@ func (g *gateCall) run(ctx context.Context) (err error) {
 
 // compareManifests lints the new manifests against the deployed ones.
 func (g *gateCall) compareManifests(ctx context.Context) (*lint.Result, error) {
-	base, next, err := g.readChange()
+	base, next, err := g.readChange(g.manifests, g.base)
 	if err != nil {
 		return nil, err
 	}
@@ -154,17 +152,6 @@ func (g *gateCall) compareManifests(ctx context.Context) (*lint.Result, error) {
 		return nil, coded{asOneLine(helmchart.Explain(next, err)), exitUsage}
 	}
 	return result, nil
-}
-
-// readChange reads the deployed and the new manifests. Without --base, they are the same.
-func (g *gateCall) readChange() (base, next *manifest.Set, err error) {
-	if g.cmd.Flags().Changed("base") {
-		base, err = g.readManifests(g.manifests, "base", g.base)
-	}
-	if err == nil {
-		next, err = g.readManifests(g.manifests, manifestsFlag, g.manifests.path)
-	}
-	return cmp.Or(base, next), next, err
 }
 
 func (g *gateCall) find(ctx context.Context) (*target.Target, error) {

@@ -21,11 +21,7 @@ func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, ba
 	case m.path == "-" && basePath == "-":
 		return usageErrorf("only one of --manifests and --base can be standard input: write the other to a file")
 	}
-	base, err := u.readManifests(m, "base", basePath)
-	if err != nil {
-		return err
-	}
-	next, err := u.readManifests(m, manifestsFlag, m.path)
+	base, next, err := u.readChange(m, basePath)
 	if err != nil {
 		return err
 	}
