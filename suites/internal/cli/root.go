@@ -2,10 +2,14 @@ package cli
 
 import (
 	"errors"
+	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/vaultproof/vaultproof/deploy/images"
 )
 
 const rootHelp = `vaultproof tests whether HashiCorp Vault on Kubernetes is hardened and survives failures.
@@ -132,4 +136,30 @@ func allCommands(cmd *cobra.Command) []*cobra.Command {
 // commandName is the path of a command without the program, such as "upgrade check".
 func commandName(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+}
+
+func (c *Call) versionCommand() *cobra.Command {
+	return c.use(&cobra.Command{
+		Use:     "version",
+		Short:   "Print the version of vaultproof",
+		Example: "  vaultproof version -o json",
+		Args:    noArgs,
+		PreRunE: c.readFlags,
+		RunE:    func(*cobra.Command, []string) error { return c.printVersion() },
+	}, "output")
+}
+
+func (c *Call) printVersion() error {
+	v := struct {
+		Version           string `json:"version"`
+		GoVersion         string `json:"goVersion"`
+		Platform          string `json:"platform"`
+		DefaultVault      string `json:"defaultVault"`
+		DefaultKubernetes string `json:"defaultKubernetes"`
+	}{images.OwnVersion, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH, images.DefaultVault, images.DefaultKubernetes}
+	if c.output == formatJSON {
+		return printJSON(c.Out, v)
+	}
+	_, err := fmt.Fprintf(c.Out, "vaultproof %s (%s, %s)\nBy default, deploys Vault %s in your cluster, and Kubernetes %s on kind.\n", v.Version, v.GoVersion, v.Platform, v.DefaultVault, v.DefaultKubernetes)
+	return err
 }

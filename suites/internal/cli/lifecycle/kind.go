@@ -1,15 +1,21 @@
+// Package lifecycle sets up the kind environment for a run. The command line and package vaulttest share it.
 package lifecycle
 
 import (
 	"context"
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/fixtures/tenant"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/console"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
@@ -137,3 +143,71 @@ func (k *Kind) startTenants(ctx context.Context, opts *conformance.Options) erro
 type unusedTenants struct{ *tenant.Cluster }
 
 func (u unusedTenants) Wake(ctx context.Context) error { return u.Resume(ctx) }
+
+// Needs lists what a run requires in addition to the kind cluster and its Vault.
+type Needs struct {
+	Tenants bool // the tenant cluster
+	Proofs  bool // crash test results for the sidecar's build
+	Unused  images.Parts
+}
+
+// NeedsOf returns the needs of the selected checks.
+func NeedsOf(opts conformance.Options, selected []string) (n Needs) {
+	n.Tenants = opts.Namespace == stack.DefaultNamespace && opts.TargetFile == "" && opts.Tenants.Kubeconfig == "" &&
+		slices.ContainsFunc(selected, func(id string) bool { return strings.HasPrefix(id, "TEN-") })
+	var uses conformance.Capabilities
+	for _, check := range conformance.Checks() {
+		if slices.Contains(selected, check.ID) {
+			uses |= check.Uses
+		}
+	}
+	n.Proofs = opts.Proofs == "" && uses&conformance.CrashProofs != 0
+	if uses&conformance.LabImage == 0 {
+		n.Unused |= images.Lab
+	}
+	if len(run.Faults(selected)) == 0 {
+		n.Unused |= images.ChaosMesh
+	}
+	return n
+}
+
+// stackMemoryLimit is the limit of Vault's container in the stack's manifests.
+const stackMemoryLimit = 4 << 30
+
+// PlanFill parses a size, and refuses one that cannot fit before anything is created. The memory limit in a user's
+// manifests is not checked, because the fill tests it.
+func PlanFill(ctx context.Context, input string, manifests bool) (*fill.Plan, error) {
+	plan, err := fill.Parse(input)
+	if err != nil {
+		return nil, err
+	}
+	if manifests {
+		return plan, plan.CheckMemory(1, cluster.DockerMemory(ctx), 0)
+	}
+	return plan, plan.CheckMemory(stack.Pods, cluster.DockerMemory(ctx), stackMemoryLimit)
+}
+
+// fill selects the Vault that k has deployed, regardless of the target of the run, so it can write to no other.
+func (k *Kind) fill(ctx context.Context, kubeconfig string) error {
+	k.Console.Phase("Fill Vault")
+	config, err := target.ClusterSelection{Kubeconfig: kubeconfig}.Config()
+	if err != nil {
+		return err
+	}
+	deployed := target.Options{Namespace: k.Env.Namespace()}
+	if k.Sandbox != nil {
+		deployed = target.Options{File: k.Sandbox.TargetFile()}
+	}
+	t, err := target.Find(ctx, config, deployed)
+	if err != nil {
+		return err
+	}
+	if store, open := t.Custody.(io.Closer); open {
+		defer store.Close()
+	}
+	// PlanFill did not know the replicas of manifests, and Docker may not have been running.
+	if err := k.Fill.CheckMemory(t.Replicas, cluster.DockerMemory(ctx), 0); err != nil {
+		return err
+	}
+	return k.Fill.Apply(ctx, t, k.Console.Logger())
+}
