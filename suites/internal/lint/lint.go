@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/maintenance"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -294,4 +295,16 @@ var (
 func plain(message string) string {
 	message = bounded.Redact(ofCluster.ReplaceAllString(message, ""))
 	return bounded.Printable(strings.Join(strings.Fields(message), " "))
+}
+
+// addMaintenance reports a release without security fixes. It is not a static part of its check, because nothing that
+// the check asserts can be seen in manifests.
+func (b *builder) addMaintenance(traits target.Traits) {
+	if advice := maintenance.Of(traits, b.judged.Ended); advice.Warning != "" {
+		b.Findings = append(b.Findings, Finding{
+			Check: maintenance.CheckID, Severity: Warning, Location: b.locate("image", []string{"image"}), Message: advice.Warning,
+		})
+	} else if advice.Note != "" {
+		b.Notes = append(b.Notes, advice.Note+".")
+	}
 }

@@ -4,9 +4,11 @@ package prompt
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"testing"
 	"time"
 )
 
@@ -38,4 +40,51 @@ func onStreams(in io.Reader, out io.Writer) Prompt {
 			return false
 		}
 	}
+}
+
+// ErrDeclined means that the user did not consent to faults.
+var ErrDeclined = errors.New("the faults were not confirmed, so none was injected")
+
+// Request describes the faults that are about to be injected.
+type Request struct {
+	// Yes means that the user has consented in advance.
+	Yes bool
+	// Named means that the user named the cluster. Otherwise $KUBECONFIG, the current context or the service account of a
+	// pod selected it, which can happen by accident.
+	Named bool
+	// Command means that the caller is a command, even if a test runs it.
+	Command bool
+	// Describe returns the text of the prompt, or "" if nothing requires consent. It is called only if it is needed.
+	Describe func() (string, error)
+}
+
+// Consent returns nil if faults may be injected, and otherwise an error that wraps [ErrDeclined] or is that of Describe.
+// A user who is present is always asked. Without one, naming the cluster is the consent.
+func Consent(ctx context.Context, r Request) error {
+	inTest := testing.Testing() && !r.Command
+	if r.Yes || inTest && confirmedInAdvance() {
+		return nil
+	}
+	if inTest {
+		return r.decide(ctx, forTest(), "pass --yes or set "+YesEnv+"=true")
+	}
+	return r.decide(ctx, forCommand(), "pass --yes")
+}
+
+// decide is Consent after the prompt was chosen. ask is nil if the process runs unattended.
+func (r Request) decide(ctx context.Context, ask Prompt, inAdvance string) error {
+	if ask == nil && r.Named {
+		return nil
+	}
+	description, err := r.Describe()
+	switch {
+	case err != nil || description == "":
+		return err
+	case ask == nil:
+		return fmt.Errorf("%w: only the environment selected this cluster, and no user can answer a prompt. "+
+			"To confirm them, %s:\n\n%s", ErrDeclined, inAdvance, description)
+	case !ask(ctx, description):
+		return fmt.Errorf("%w: answer yes, or %s", ErrDeclined, inAdvance)
+	}
+	return nil
 }
