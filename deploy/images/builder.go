@@ -63,16 +63,12 @@ type Set struct {
 	Node string
 	// Images maps references to images, including those embedded in a locally built node image.
 	Images map[string]Image
-	// Load are the references to load into every node when a cluster is
-	// created, all in the one OCI archive LoadArchive.
-	Load        []string
+	// LoadArchive is the OCI archive with the images to load into every node when a cluster is created.
 	LoadArchive string
 	// LoadKey changes when the content of LoadArchive does.
 	LoadKey string
 	// Archives are loaded like LoadArchive. Only Prepare returns any.
 	Archives []Archive
-	// Docker lists the references that are loaded into Docker itself, in addition to Node.
-	Docker []string
 	// Vault identifies the build of Vault that nodes have with this set.
 	Vault VaultBuild
 }
