@@ -32,10 +32,16 @@ type catalogue struct {
 
 const nested = "deploy/images/"
 
+// The import paths below which other modules have their programs.
+const (
+	chaosCommands      = "github.com/chaos-mesh/chaos-mesh/cmd/"
+	containerdCommands = "github.com/containerd/containerd/v2/cmd/"
+	cniPlugins         = "github.com/containernetworking/plugins/plugins/"
+)
+
 // newCatalogue lists what can be built. The compile time of each program assumes that the programs before it have
 // already compiled their shared libraries.
 func newCatalogue(root string) catalogue {
-	own := func(name, pkg string) *component { return ownBinary(root, name, pkg) }
 	c := catalogue{
 		base: base(), release: compiledKubernetes,
 		kubernetes: goBinary{
@@ -45,7 +51,7 @@ func newCatalogue(root string) catalogue {
 		}.component(root),
 		containerd: goBinary{
 			name: "containerd", usual: 100 * time.Second, version: ContainerdVersion, module: "containerd", packages: []string{
-				containerdPackage("containerd"), containerdPackage("containerd-shim-runc-v2"), containerdPackage("ctr"),
+				containerdCommands + "containerd", containerdCommands + "containerd-shim-runc-v2", containerdCommands + "ctr",
 			},
 			// A node needs none of these parts. The WebAssembly runtime alone is a seventh of the code to compile.
 			tags:    "no_btrfs,no_zfs,no_devmapper,no_aufs,no_rdt,no_tracing,nri_no_wasm",
@@ -53,7 +59,7 @@ func newCatalogue(root string) catalogue {
 		}.component(root),
 		cni: goBinary{
 			name: "cni", version: CNIVersion, module: "cluster", packages: []string{
-				cniPackage("ipam/host-local"), cniPackage("main/loopback"), cniPackage("main/ptp"), cniPackage("meta/portmap"),
+				cniPlugins + "ipam/host-local", cniPlugins + "main/loopback", cniPlugins + "main/ptp", cniPlugins + "meta/portmap",
 			},
 			install: map[string]string{
 				"host-local": "/opt/cni/bin/host-local", "loopback": "/opt/cni/bin/loopback",
@@ -79,16 +85,27 @@ func newCatalogue(root string) catalogue {
 		}.component(root),
 		chaosController: goBinary{
 			name: "chaos-controller", usual: 70 * time.Second, version: chaosMeshBase, module: "chaos-mesh",
-			packages: []string{chaosPackage("chaos-controller-manager")}, install: bin("chaos-controller-manager"),
+			packages: []string{chaosCommands + "chaos-controller-manager"}, install: bin("chaos-controller-manager"),
 		}.component(root),
 		chaosDaemon: goBinary{
 			name: "chaos-daemon", usual: 10 * time.Second, version: chaosMeshBase, module: "chaos-mesh",
-			packages: []string{chaosPackage("chaos-daemon"), chaosPackage("chaos-daemon-helper")},
+			packages: []string{chaosCommands + "chaos-daemon", chaosCommands + "chaos-daemon-helper"},
 			install:  map[string]string{"chaos-daemon": "/usr/local/bin/chaos-daemon", "chaos-daemon-helper": "/usr/local/bin/cdh"},
 		}.component(root),
-		nsexec:     own("nsexec", "deploy/images/nsexec"),
-		bootstrap:  bootstrapBinary(root),
-		supervisor: supervisorBinary(root),
+		nsexec: ownBinary(root, "nsexec", "deploy/images/nsexec"),
+		bootstrap: goBinary{
+			name: "bootstrap", version: OwnVersion, packages: []string{"./bootstrap"}, own: true, stamp: true,
+			install: bin("bootstrap"), optimized: true,
+		}.component(root),
+		// The sidecar's image provides the supervisor for Vault's container.
+		supervisor: goBinary{
+			name: "supervisor", version: OwnVersion, packages: []string{"./bootstrap/cmd/supervisor"}, own: true,
+			install: bin("supervisor"), optimized: true,
+		}.component(root),
+		prober: goBinary{
+			name: "prober", version: OwnVersion, packages: []string{"./pkg/probe/cmd/prober"}, own: true,
+			install: bin("prober"), optimized: true,
+		}.component(root),
 		failpoints: goBinary{
 			name: "bootstrap-failpoints", version: OwnVersion, packages: []string{"./bootstrap"}, own: true, stamp: true, tags: "failpoints",
 			install: bin("bootstrap-failpoints"), optimized: true,
@@ -96,12 +113,11 @@ func newCatalogue(root string) catalogue {
 		lab: goBinary{
 			name: "lab", version: OwnVersion, packages: []string{"./fixtures/cmd/lab"}, own: true, stamp: true, install: bin("lab"),
 		}.component(root),
-		secretManager: own("secretmanager", "fixtures/secretmanager/cmd/secretmanager"),
-		prober:        proberBinary(root),
-		networkBin:    own("network", "fixtures/network/cmd/network"),
+		secretManager: ownBinary(root, "secretmanager", "fixtures/secretmanager/cmd/secretmanager"),
+		networkBin:    ownBinary(root, "network", "fixtures/network/cmd/network"),
 	}
 	pauseSource := filepath.Join(root, nested+"pause/pause.c")
-	c.pause = cBinary("pause", PauseTag, pauseSource, "/pause")
+	c.pause = cBinary(toolGCC, "pause", PauseTag, pauseSource, "/pause")
 	c.pause.files = []string{pauseSource}
 	c.pause.published = func(arch string) *component {
 		if arch == runtime.GOARCH {
@@ -138,43 +154,9 @@ func bin(names ...string) map[string]string {
 	return m
 }
 
-// bootstrapBinary is the sidecar.
-func bootstrapBinary(root string) *component {
-	return goBinary{
-		name: "bootstrap", version: OwnVersion, packages: []string{"./bootstrap"}, own: true, stamp: true, install: bin("bootstrap"),
-		optimized: true,
-	}.component(root)
-}
-
-// supervisorBinary is the program that the sidecar's image provides for Vault's container.
-func supervisorBinary(root string) *component {
-	return goBinary{
-		name: "supervisor", version: OwnVersion, packages: []string{"./bootstrap/cmd/supervisor"}, own: true,
-		install: bin("supervisor"), optimized: true,
-	}.component(root)
-}
-
-// proberBinary is the load generator.
-func proberBinary(root string) *component {
-	return goBinary{
-		name: "prober", version: OwnVersion, packages: []string{"./pkg/probe/cmd/prober"}, own: true, install: bin("prober"),
-		optimized: true,
-	}.component(root)
-}
-
 // ownBinary is a program of the project.
 func ownBinary(root, name, pkg string) *component {
 	return goBinary{name: name, version: OwnVersion, packages: []string{"./" + pkg}, own: true, install: bin(name)}.component(root)
-}
-
-func chaosPackage(cmd string) string { return "github.com/chaos-mesh/chaos-mesh/cmd/" + cmd }
-
-func containerdPackage(cmd string) string {
-	return "github.com/containerd/containerd/v2/cmd/" + cmd
-}
-
-func cniPackage(plugin string) string {
-	return "github.com/containernetworking/plugins/plugins/" + plugin
 }
 
 // busyboxApplets are the commands an image with busybox has under /bin.
@@ -220,7 +202,7 @@ func certificates() *component {
 // chaosPause is the helper through which Chaos Mesh starts commands. Its source is in the Chaos Mesh module.
 func chaosPause(root string) *component {
 	module := filepath.Join(root, modulesDir, "chaos-mesh")
-	c := cBinary("chaos-pause", chaosMeshBase, "", "/usr/local/bin/pause")
+	c := cBinary(toolGCC, "chaos-pause", chaosMeshBase, "", "/usr/local/bin/pause")
 	c.files = []string{filepath.Join(module, "go.mod"+renamed)}
 	c.tools = append(c.tools, toolGo)
 	c.build = func(ctx context.Context, out string) error {
@@ -233,7 +215,7 @@ func chaosPause(root string) *component {
 		if err != nil {
 			return err
 		}
-		return cBinary("", "", filepath.Join(mod, "hack/pause.c"), "/usr/local/bin/pause").build(ctx, out)
+		return cBinary(toolGCC, "", "", filepath.Join(mod, "hack/pause.c"), "/usr/local/bin/pause").build(ctx, out)
 	}
 	return c
 }

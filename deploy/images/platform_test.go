@@ -15,7 +15,7 @@ import (
 func TestProgramsInImagesAreForLinux(t *testing.T) {
 	t.Setenv("GOOS", "darwin")
 	root, out := module(t, "bootstrap/main.go", "package main\n\nfunc main() {}\n"), t.TempDir()
-	if err := writeProgram(t.Context(), bootstrapBinary(root), out); err != nil {
+	if err := writeProgram(t.Context(), newCatalogue(root).bootstrap, out); err != nil {
 		t.Fatal(err)
 	}
 	program, err := elf.Open(filepath.Join(out, "bootstrap"))
