@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/base/child"
+	"github.com/vaultproof/vaultproof/pkg/base/released"
 )
 
 // Mode selects the source of images.
@@ -130,11 +131,8 @@ func (b *Builder) ensure(ctx context.Context, mode Mode, planned func(*run, Mode
 
 // simplifyError returns errDiskFull if err was caused by a full disk, and otherwise err.
 func simplifyError(err error) error {
-	if err == nil {
-		return nil
-	}
-	if full := diskFull(err.Error()); full != nil {
-		return full
+	if err != nil && reportsFullDisk(err.Error()) {
+		return errDiskFull
 	}
 	return err
 }
@@ -241,3 +239,20 @@ func (r *run) supply(ctx context.Context, what string, wanted ...*component) err
 	}
 	return simplifyError(r.make(ctx, p))
 }
+
+// findSource returns the directory with the project's sources: the checkout that contains the working
+// directory, else the files that were distributed with the program, else the module that it imports.
+func findSource() (string, error) {
+	if dir := cmp.Or(Checkout(), released.Dir(), released.Source()); dir != "" {
+		return dir, nil
+	}
+	dir, err := released.Module()
+	if err != nil {
+		return "", fmt.Errorf("images are built from source, but %w", err)
+	}
+	return dir, nil
+}
+
+// Checkout returns the nearest directory, from the working directory up, whose go.mod is the
+// project's; empty if there is none.
+func Checkout() string { return released.Checkout() }

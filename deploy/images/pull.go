@@ -197,11 +197,7 @@ func pull(ctx context.Context, source, tag name.Tag, file string) error {
 
 // readPulled reads an image that pulledFrom has stored.
 func readPulled(ref string, c *component) (Image, error) {
-	tag, err := name.NewTag(ref)
-	if err != nil {
-		return Image{}, fmt.Errorf("image name %q: %w", ref, err)
-	}
-	img, err := tarball.ImageFromPath(c.file(archiveFile), &tag)
+	img, err := tarball.ImageFromPath(c.file(archiveFile), nil)
 	if err != nil {
 		return Image{}, fmt.Errorf("reading %s: %w", ref, err)
 	}

@@ -224,7 +224,7 @@ func (r *run) planVault(source VaultSource, version string) (*plan, error) {
 
 // VaultsWithoutRegistry returns the versions of Vault that a mode is known to supply on this machine without a registry.
 func VaultsWithoutRegistry(mode Mode) (versions []string) {
-	if slices.Contains(vaultSources[mode], CondaForge) && hasCondaClient() {
+	if slices.Contains(vaultSources[mode], CondaForge) && condaClient() != "" {
 		versions = slices.Sorted(maps.Keys(condaPins))
 	}
 	if slices.Contains(vaultSources[mode], Compiled) {
