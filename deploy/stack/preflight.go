@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -48,18 +47,18 @@ func Lacks(ctx context.Context, config *rest.Config, opts Options) ([]error, err
 	if err != nil {
 		return all, err
 	}
-	foreign, err := checkForeignObjects(ctx, cluster, client, opts)
+	foreign, err := checkForeignObjects(ctx, cluster, opts)
 	return append(all, foreign...), err
 }
 
 // checkForeignObjects reports objects that have the same names as the stack's but are not managed by vaultproof.
-func checkForeignObjects(ctx context.Context, cluster *kube.Client, client kubernetes.Interface, opts Options) ([]error, error) {
+func checkForeignObjects(ctx context.Context, cluster *kube.Client, opts Options) ([]error, error) {
 	objects, err := Render(opts)
 	if err != nil {
 		return nil, err
 	}
 	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "Namespace" }) // see checkNamespace
-	if objects, err = withoutIssued(ctx, client, objects); err != nil {
+	if objects, err = withoutIssued(ctx, cluster.Typed(), objects); err != nil {
 		return nil, err
 	}
 	foreign, err := cluster.Foreign(ctx, objects)
@@ -75,11 +74,6 @@ func preflight(ctx context.Context, client kubernetes.Interface, opts Options) e
 	if err != nil {
 		return err
 	}
-	return preflightOf(ctx, client, opts, objects)
-}
-
-// preflightOf runs the preflight checks on manifests that are already built.
-func preflightOf(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) error {
 	found, err := preflightProblems(ctx, client, opts, objects)
 	return errors.Join(append(found, err)...)
 }
@@ -105,9 +99,12 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 	if lack := startable(set); lack != nil && opts.VaultBuild == "" {
 		return []error{lack}, nil
 	}
+	// A deployment also creates Secrets, which are not in the manifests.
+	secret := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Secret"}}
+	secret.SetNamespace(opts.Namespace)
 	var all []error
 	for _, check := range []func() ([]error, error){
-		func() ([]error, error) { return kube.Forbidden(ctx, client, append(needed(opts), objects...)) },
+		func() ([]error, error) { return kube.Forbidden(ctx, client, append(kube.Objects{secret}, objects...)) },
 		func() ([]error, error) { return checkNamespace(ctx, client, opts) },
 		func() ([]error, error) { return checkStopped(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
@@ -138,13 +135,6 @@ func startable(set *appsv1.StatefulSet) error {
 		}
 	}
 	return nil
-}
-
-// needed returns placeholders for the kinds that a deployment creates in addition to those in the manifests.
-func needed(opts Options) kube.Objects {
-	secret := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Secret"}}
-	secret.SetNamespace(opts.Namespace)
-	return kube.Objects{secret}
 }
 
 // checkNamespace rejects a namespace that vaultproof did not create, unless opts.GivenNamespace is set.
@@ -202,11 +192,4 @@ func checkGivenNamespace(ctx context.Context, client kubernetes.Interface, given
 		all = append(all, fmt.Errorf("namespace %s contains other pods, such as %s, that Vault's network policies would isolate: use a dedicated namespace for Vault", given.Name, pods.Items[0].Name))
 	}
 	return all, nil
-}
-
-// warnAll logs a warning for each problem that may resolve itself.
-func warnAll(problems []error, why string, more ...any) {
-	for _, lack := range problems {
-		slog.Warn(why, append([]any{"lack", lack}, more...)...)
-	}
 }

@@ -44,7 +44,9 @@ func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, 
 		return nil, err
 	}
 	if opts.Autoscaled {
-		warnAll(all, warning, details...)
+		for _, lack := range all {
+			slog.Warn(warning, append([]any{"lack", lack}, details...)...)
+		}
 		return nil, nil
 	}
 	// The Kubernetes API does not show whether an autoscaler's node pools have a machine type that fits the pod.

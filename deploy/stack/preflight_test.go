@@ -87,7 +87,8 @@ func TestPreflightRefusesImagesThatCannotStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := client("", node(0), node(1), node(2))
-		err := preflightOf(t.Context(), c, opts, objects)
+		found, err := preflightProblems(t.Context(), c, opts, objects)
+		err = errors.Join(append(found, err)...)
 		switch {
 		case instead == "" && err != nil:
 			t.Errorf("%s: %v", image, err)

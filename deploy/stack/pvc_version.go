@@ -35,7 +35,7 @@ func NoteImage(ctx context.Context, client kubernetes.Interface, namespace strin
 	if err == nil {
 		annotations[sizesAnnotation] = live.Annotations[sizesAnnotation]
 		if running == nil {
-			image, running = settledImage(live, true)
+			image, running = settledImage(live)
 		}
 	} else if !apierrors.IsNotFound(err) {
 		return fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,17 +45,14 @@ func Ready(ctx context.Context, config *rest.Config, opts Options) error {
 	if err != nil {
 		return fmt.Errorf("creating a Kubernetes client: %w", err)
 	}
-	w := &waiter{client: client, opts: opts}
-	if opts.Store != nil {
-		w.voters = voterCount(config, client, opts)
-	}
+	w := &waiter{client: client, opts: opts, voters: voterCount(config, client, opts)}
 	return w.wait(ctx)
 }
 
 type waiter struct {
 	client kubernetes.Interface
 	opts   Options
-	// voters counts the Raft voters. If it is nil, they are not checked.
+	// voters counts the Raft voters. It requires opts.Store.
 	voters func(ctx context.Context, pod string) (int, error)
 	// older is the number of pods on an older revision at the last poll.
 	older int
@@ -124,9 +122,6 @@ func (w *waiter) missing(ctx context.Context) error {
 	}
 	if err := hasProvisionerToken(ctx, w.opts.Store, w.opts.Custody.Prefix); err != nil {
 		return err
-	}
-	if w.voters == nil {
-		return nil
 	}
 	voters, err := w.voters(ctx, active)
 	if err != nil {
@@ -229,10 +224,8 @@ func hasProvisionerToken(ctx context.Context, store custody.Store, prefix string
 	if err != nil {
 		return fmt.Errorf("cannot check whether the key store has secret %s: %w", id, err)
 	}
-	for _, version := range versions {
-		if version.State == custody.Enabled {
-			return nil
-		}
+	if slices.ContainsFunc(versions, func(v custody.Version) bool { return v.State == custody.Enabled }) {
+		return nil
 	}
 	return fmt.Errorf("the key store has no enabled version of secret %s", id)
 }

@@ -113,12 +113,11 @@ func build(opts Options) (kube.Objects, error) {
 	if err := selectVersion(objects, opts); err != nil {
 		return nil, err
 	}
-	for _, object := range objects {
-		eachContainer(object.Object, func(container map[string]any, image string) {
-			if strings.HasPrefix(image, sidecarImage+":") { // not moved to the user's registry
-				container["imagePullPolicy"] = string(kube.OwnPullPolicy(opts.Registry))
-			}
-		})
+	for _, container := range containersOf(objects) {
+		image, _ := container["image"].(string)
+		if strings.HasPrefix(image, sidecarImage+":") { // not moved to the user's registry
+			container["imagePullPolicy"] = string(kube.OwnPullPolicy(opts.Registry))
+		}
 	}
 	if err := objects.TakeImagesFrom(opts.Registry, opts.Digests); err != nil {
 		return nil, err

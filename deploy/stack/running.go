@@ -3,6 +3,7 @@ package stack
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -55,7 +56,7 @@ func running(ctx context.Context, client kubernetes.Interface, namespace string)
 			return next, ran, err
 		}
 		if newest == nil {
-			image, newest = settledImage(live, true)
+			image, newest = settledImage(live)
 		}
 	}
 	left, ran, err := imageFromPVCs(ctx, client, namespace)
@@ -67,14 +68,14 @@ func running(ctx context.Context, client kubernetes.Interface, namespace string)
 
 // settledImage returns the image that all Vault pods last ran and the version in its tag. The version is nil if the
 // tag has none or Vault is not known to have started with that image. It is known to have started if Vault was
-// scaled to zero, or if the pods report no version (silent) and a rollout of the image has completed: the pods are
+// scaled to zero, or if a rollout of the image has completed. Call it only if no pod reports a version: the pods are
 // then new and unable to start. A recreated StatefulSet counts as rolled out before it replaces any pod, but in
 // that case the old pods report their version.
-func settledImage(live *appsv1.StatefulSet, silent bool) (image string, ran *version.Version) {
+func settledImage(live *appsv1.StatefulSet) (image string, ran *version.Version) {
 	stopped := live.Spec.Replicas != nil && *live.Spec.Replicas == 0
 	status := live.Status
 	rolledOut := status.CurrentRevision != "" && status.CurrentRevision == status.UpdateRevision && status.ObservedGeneration >= live.Generation
-	if !stopped && !(silent && rolledOut) {
+	if !stopped && !rolledOut {
 		return "", nil
 	}
 	image = imageOf(live.Spec.Template.Spec)
@@ -110,20 +111,19 @@ func versionOf(image string) (*version.Version, error) {
 
 func imageOf(spec corev1.PodSpec) string { return kube.Container(spec, vaultContainer).Image }
 
-// replaceImage replaces an image in every container of an object.
-func replaceImage(content any, from, to string) {
-	eachContainer(content, func(container map[string]any, image string) {
-		if image == from {
+// replaceImage replaces an image in every container of the objects.
+func replaceImage(objects kube.Objects, from, to string) {
+	for _, container := range containersOf(objects) {
+		if container["image"] == from {
 			container["image"] = to
 		}
-	})
+	}
 }
 
-// eachContainer recursively visits the containers of an object.
-func eachContainer(content any, visit func(container map[string]any, image string)) {
-	for _, container := range kube.Maps(content) {
-		if image, ok := container["image"].(string); ok {
-			visit(container, image)
-		}
+// containersOf returns the containers in the objects, at any depth. They are not copies.
+func containersOf(objects kube.Objects) (all []map[string]any) {
+	for _, object := range objects {
+		all = append(all, kube.Maps(object.Object)...)
 	}
+	return slices.DeleteFunc(all, func(fields map[string]any) bool { return fields["image"] == nil })
 }

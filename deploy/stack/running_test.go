@@ -45,9 +45,7 @@ func TestARunningVaultKeepsItsVersion(t *testing.T) {
 	}
 	const digest = "@sha256:7b0c5ff1d2a3"
 	pinned := rendered(t)
-	for _, object := range pinned {
-		replaceImage(object.Object, defaultImage, defaultImage+digest)
-	}
+	replaceImage(pinned, defaultImage, defaultImage+digest)
 	set := &appsv1.StatefulSet{Name: statefulSetName, Namespace: "vault"}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: "hashicorp/vault:99.0.1"}}
 	pod := vaultPod("vault-0", true)

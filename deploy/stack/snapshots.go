@@ -7,8 +7,6 @@ import (
 	"path"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -51,13 +49,12 @@ func checkSnapshotVolume(objects kube.Objects, location string) error {
 	if !onVolume {
 		return nil
 	}
-	var set appsv1.StatefulSet
-	err := runtime.DefaultUnstructuredConverter.FromUnstructured(objects.Find("StatefulSet", statefulSetName).Object, &set)
+	set, err := statefulSetOf(objects)
 	if err != nil {
 		return err
 	}
 	pod := set.Spec.Template.Spec
-	mount, _ := podspec.MountOf(kube.Container(pod, "bootstrap"), directory)
+	mount, _ := podspec.MountOf(kube.Container(pod, sidecarName), directory)
 	if mount != nil && !mount.ReadOnly {
 		volume := podspec.VolumeNamed(pod, mount.Name)
 		if volume.EmptyDir == nil && volume.Ephemeral == nil {

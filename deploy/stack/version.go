@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/version"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // ErrDowngrade means that Options.VaultVersion is older than the Vault whose data is in the namespace.
@@ -57,9 +59,7 @@ func selectVersion(objects kube.Objects, opts Options) error {
 			}
 		}
 	}
-	for _, object := range objects {
-		replaceImage(object.Object, image, name+":"+tag)
-	}
+	replaceImage(objects, image, name+":"+tag)
 	return nil
 }
 
@@ -89,9 +89,7 @@ func keepRunning(ctx context.Context, client kubernetes.Interface, objects kube.
 	case ran == nil || have == want || ran.EqualTo(wanted) && sameEdition(have, want):
 	case opts.VaultVersion == "" || ran.EqualTo(wanted) && !opts.disposable():
 		slog.Debug("the existing Vault keeps its image", "image", have, "default", want)
-		for _, object := range objects {
-			replaceImage(object.Object, want, have)
-		}
+		replaceImage(objects, want, have)
 	case wanted.LessThan(ran):
 		return fmt.Errorf("namespace %s contains data from Vault %s, but %s was requested: %w; set `vaultVersion: %[2]s`, or omit it",
 			opts.Namespace, ran, wanted, ErrDowngrade)
@@ -185,9 +183,7 @@ func useLoaded(ctx context.Context, client kubernetes.Interface, objects kube.Ob
 		return nil
 	}
 	slog.Info("the default Vault version is not available on the nodes; a new stack uses the fallback version", "default", wanted.String(), "fallback", loaded.String())
-	for _, object := range objects {
-		replaceImage(object.Object, image, vaultImage+":"+loaded.String())
-	}
+	replaceImage(objects, image, vaultImage+":"+loaded.String())
 	return nil
 }
 
@@ -229,4 +225,47 @@ func RenderFor(ctx context.Context, client kubernetes.Interface, opts Options) (
 		return nil, err
 	}
 	return objects, keepRunning(ctx, client, objects, opts)
+}
+
+// checkUpgrade rejects a deployment while an upgrade is in progress or interrupted. Kubernetes would replace the
+// remaining pods from the highest ordinal down, regardless of which is active, while the upgrade replaces others.
+// A completed or rolled-back upgrade does not block a deployment, even if its annotation remains.
+func checkUpgrade(ctx context.Context, client kubernetes.Interface, namespace string) ([]error, error) {
+	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the permission check reports Forbidden
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
+	}
+	if live.Annotations[target.UpgradeNote] == "" || live.Spec.UpdateStrategy.Type != appsv1.OnDeleteStatefulSetStrategyType {
+		return nil, nil
+	}
+	pods, err := client.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: podSelector})
+	if err != nil {
+		return nil, fmt.Errorf("listing the pods of namespace %s: %w", namespace, err)
+	}
+	next := imageOf(live.Spec.Template.Spec)
+	for _, pod := range pods.Items {
+		has := imageOf(pod.Spec)
+		if has == next {
+			continue
+		}
+		return []error{fmt.Errorf("a Vault upgrade is in progress or was interrupted (pod %s runs %s, and new pods will run %s): complete it with `%s`, or roll back with the commands that it prints when it stops",
+			pod.Name, has, next, upgradeCommand(namespace, newerImage(has, next)))}, nil
+	}
+	return nil, nil
+}
+
+// newerImage returns the target image of an upgrade. After an upgrade stops, the StatefulSet may have the earlier
+// image again. If the tags are not versions, it returns the second image.
+func newerImage(one, two string) string {
+	a, err := versionOf(one)
+	if err != nil {
+		return two
+	}
+	if b, err := versionOf(two); err == nil && b.LessThan(a) {
+		return one
+	}
+	return two
 }
