@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,10 +134,6 @@ func certManagerManifests(opts Options) (kube.Objects, error) {
 	for _, object := range objects {
 		object.SetNamespace(opts.Namespace)
 	}
-	server := objects.Find("Certificate", "vault-server")
-	if server == nil {
-		return nil, errors.New("the manifests have no Certificate vault-server")
-	}
 	var dns, ips []any
 	for _, name := range serverNames(opts.Namespace, opts.Host) {
 		if net.ParseIP(name) != nil {
@@ -145,13 +142,11 @@ func certManagerManifests(opts Options) (kube.Objects, error) {
 		}
 		dns = append(dns, name)
 	}
-	for field, value := range map[string][]any{"dnsNames": dns, "ipAddresses": ips} {
-		if err := unstructured.SetNestedSlice(server.Object, value, "spec", field); err != nil {
-			return nil, fmt.Errorf("setting the DNS names of Certificate vault-server: %w", err)
-		}
-	}
 	objects.Manage()
-	return objects, nil
+	return objects, cmp.Or(
+		objects.Set("Certificate", "vault-server", dns, "spec", "dnsNames"),
+		objects.Set("Certificate", "vault-server", ips, "spec", "ipAddresses"),
+	)
 }
 
 // issuedSecrets maps each Secret that cert-manager writes to its Certificate.

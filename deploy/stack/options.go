@@ -251,11 +251,11 @@ func (c Custody) resolve(lookup func(host string) ([]net.IP, error)) ([]address,
 		}
 		host, port = h, int32(n)
 	}
-	if len(c.CIDRs) > 0 {
-		var out []address
-		for _, cidr := range c.CIDRs {
-			out = append(out, address{cidr, port})
-		}
+	var out []address
+	for _, cidr := range c.CIDRs {
+		out = append(out, address{cidr, port})
+	}
+	if len(out) > 0 {
 		return out, nil
 	}
 	if host == "" {
@@ -268,18 +268,10 @@ func (c Custody) resolve(lookup func(host string) ([]net.IP, error)) ([]address,
 	if len(ips) == 0 {
 		return nil, fmt.Errorf("cannot resolve key store host %q: set Options.Custody.CIDRs to the address ranges at which the pods reach it", host)
 	}
-	var out []address
 	for _, ip := range ips {
-		out = append(out, address{hostCIDR(ip.String()), port})
+		addr, _ := netip.AddrFromSlice(ip)
+		addr = addr.Unmap()
+		out = append(out, address{netip.PrefixFrom(addr, addr.BitLen()).String(), port})
 	}
 	return out, nil
-}
-
-// hostCIDR returns the CIDR that contains only ip.
-func hostCIDR(ip string) string {
-	if addr, err := netip.ParseAddr(ip); err == nil {
-		addr = addr.Unmap()
-		return netip.PrefixFrom(addr, addr.BitLen()).String()
-	}
-	return ip
 }

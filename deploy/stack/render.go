@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -260,39 +261,32 @@ func allowEgress(objects kube.Objects, f facts) error {
 
 // fillPods sets the key store audience on all pods. It enables the restore drill only if snapshots are configured.
 func fillPods(objects kube.Objects, opts Options) error {
-	_, err := fillAudience(objects, opts.Custody.Audience, "StatefulSet", statefulSetName, "spec", "template")
-	if err != nil {
-		return err
-	}
-	drill, err := fillAudience(objects, opts.Custody.Audience, "CronJob", drillName, "spec", "jobTemplate", "spec", "template")
-	if err != nil {
-		return err
-	}
-	if err := unstructured.SetNestedField(drill.Object, opts.snapshotURL() == "", "spec", "suspend"); err != nil {
-		return fmt.Errorf("setting spec.suspend of CronJob %s: %w", drillName, err)
-	}
-	return nil
+	return cmp.Or(
+		fillAudience(objects, opts.Custody.Audience, "StatefulSet", statefulSetName, "spec", "template"),
+		fillAudience(objects, opts.Custody.Audience, "CronJob", drillName, "spec", "jobTemplate", "spec", "template"),
+		objects.Set("CronJob", drillName, opts.snapshotURL() == "", "spec", "suspend"),
+	)
 }
 
-// fillAudience sets the audience of the key store token in an object's pod template and returns the object.
-func fillAudience(objects kube.Objects, audience, kind, name string, template ...string) (*unstructured.Unstructured, error) {
+// fillAudience sets the audience of the key store token in an object's pod template.
+func fillAudience(objects kube.Objects, audience, kind, name string, template ...string) error {
 	object := objects.Find(kind, name)
 	if object == nil {
-		return nil, fmt.Errorf("the manifests have no %s %s", kind, name)
+		return fmt.Errorf("the manifests have no %s %s", kind, name)
 	}
 	volumes := kube.Items(object.Object, slices.Concat(template, []string{"spec", "volumes"})...)
 	i := slices.IndexFunc(volumes, func(volume map[string]any) bool { return volume["name"] == "custody-token" })
 	if i < 0 {
-		return nil, fmt.Errorf("%s %s has no volume custody-token", kind, name)
+		return fmt.Errorf("%s %s has no volume custody-token", kind, name)
 	}
 	sources := kube.Items(volumes[i], "projected", "sources")
 	if len(sources) != 1 {
-		return nil, fmt.Errorf("volume custody-token of %s %s has %d sources, want 1", kind, name, len(sources))
+		return fmt.Errorf("volume custody-token of %s %s has %d sources, want 1", kind, name, len(sources))
 	}
 	if err := unstructured.SetNestedField(sources[0], audience, "serviceAccountToken", "audience"); err != nil {
-		return nil, fmt.Errorf("setting the audience of volume custody-token: %w", err)
+		return fmt.Errorf("setting the audience of volume custody-token: %w", err)
 	}
-	return object, nil
+	return nil
 }
 
 // checksum hashes the image builds and the configuration that is read only at startup. It excludes the
@@ -314,4 +308,29 @@ func checksum(objects kube.Objects, builds string) (string, error) {
 		}
 	}
 	return hex.EncodeToString(digest.Sum(nil))[:16], nil
+}
+
+// completeRenewal suspends the renewal job if cert-manager renews the certificate. It also gives the job's pods the
+// nodes and the pull secrets of Vault's patched pods, unless a patch sets their own. A job that cannot start would
+// otherwise go unnoticed for a year.
+func completeRenewal(objects kube.Objects, managed bool) error {
+	if managed {
+		if err := objects.Set("CronJob", renewalName, true, "spec", "suspend"); err != nil {
+			return err
+		}
+	}
+	set, job := objects.Find("StatefulSet", statefulSetName).Object, objects.Find("CronJob", renewalName).Object
+	for _, field := range [][]string{{"nodeSelector"}, {"tolerations"}, {"affinity", "nodeAffinity"}, {"imagePullSecrets"}} {
+		inSet := slices.Concat([]string{"spec", "template", "spec"}, field)
+		inJob := slices.Concat([]string{"spec", "jobTemplate"}, inSet)
+		value, _, _ := unstructured.NestedFieldNoCopy(set, inSet...)
+		own, _, _ := unstructured.NestedFieldNoCopy(job, inJob...)
+		if value == nil || own != nil {
+			continue
+		}
+		if err := unstructured.SetNestedField(job, value, inJob...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
