@@ -11,3 +11,7 @@ import "embed"
 //go:embed all:vault all:certificates chart/values.yaml chart/objects.yaml
 //go:embed ingress/base ingress/gateway ingress/gateway-v1alpha2 ingress/overlays ingress/own-class
 var FS embed.FS
+
+// VaultBuildAnnotation, followed by a version of Vault, is an annotation on the nodes of a kind cluster
+// that vaultproof created. Its value describes the build that was loaded as the official image of that version.
+const VaultBuildAnnotation = "vaultproof.dev/vault-build-"

@@ -4,14 +4,13 @@ package deploytest
 
 import (
 	"io/fs"
-	"path"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
-	"sigs.k8s.io/kustomize/api/krusty"
-	"sigs.k8s.io/kustomize/kyaml/filesys"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/kube/kustomize"
 )
 
 // Object is a typed object rendered by kustomize.
@@ -24,38 +23,20 @@ type Object struct {
 // managed-by label.
 func Render(t testing.TB, tree fs.FS, folder string) []Object {
 	t.Helper()
-	memory := filesys.MakeFsInMemory()
-	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		content, err := fs.ReadFile(tree, name)
-		if err != nil {
-			return err
-		}
-		return memory.WriteFile(path.Join("/", name), content)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	resources, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(memory, path.Join("/", folder))
+	objects, err := kustomize.Build(tree, folder, nil)
 	if err != nil {
 		t.Fatalf("rendering %s: %v", folder, err)
 	}
 	var all []Object
-	for _, r := range resources.Resources() {
-		content, err := r.Map()
-		if err != nil {
-			t.Fatal(err)
-		}
-		into, err := scheme.Scheme.New(schema.GroupVersionKind{Group: r.GetGvk().Group, Version: r.GetGvk().Version, Kind: r.GetKind()})
+	for _, r := range objects {
+		into, err := scheme.Scheme.New(r.GroupVersionKind())
 		if err == nil {
-			err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(content, into, true)
+			err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(r.Object, into, true)
 		}
 		if err != nil {
 			t.Errorf("%s: %s %s: %v", folder, r.GetKind(), r.GetName(), err)
 		}
-		if r.GetLabels()["app.kubernetes.io/managed-by"] != "vaultproof" {
+		if !kube.Managed(r) {
 			t.Errorf("%s: %s %s lacks the managed-by label, so it could not be removed", folder, r.GetKind(), r.GetName())
 		}
 		all = append(all, Object{Kind: r.GetKind(), Namespace: r.GetNamespace(), Name: r.GetName(), Object: into})
