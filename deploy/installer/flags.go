@@ -93,11 +93,9 @@ var settings = map[string]setting{
 		s.Tolerations = []Toleration{}
 		for _, taint := range split(value) {
 			taint, effect, _ := strings.Cut(taint, ":")
-			t := Toleration{Effect: effect, Operator: "Exists"}
+			t := Toleration{Key: taint, Effect: effect, Operator: "Exists"}
 			if key, value, found := strings.Cut(taint, "="); found {
 				t.Key, t.Value, t.Operator = key, value, "Equal"
-			} else {
-				t.Key = taint
 			}
 			s.Tolerations = append(s.Tolerations, t)
 		}

@@ -2,8 +2,10 @@ package installer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
@@ -14,7 +16,60 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
 )
+
+// MigrateOptions configures Migrate.
+type MigrateOptions struct {
+	DeployOptions
+	// Snapshot, KeysFile and TokenFile are the paths of the source's files. TokenFile may be empty.
+	Snapshot, KeysFile, TokenFile string
+	// These apply only to the new Vault.
+	RevokeRootTokens, RemoveAuditDevices bool
+	// Timeout limits the upload, the restore and the replacement of the keys together.
+	Timeout time.Duration
+}
+
+// Migrate deploys the hardened stack as an isolated copy of an existing Vault, with new keys.
+func (i Installer) Migrate(ctx context.Context, o MigrateOptions) error {
+	settings, err := Load(o.Settings, o.Flags)
+	if err != nil {
+		return Invalid(err)
+	}
+	archive, err := os.Open(o.Snapshot)
+	if err != nil {
+		return Invalid(fmt.Errorf("reading --from-snapshot: %w", err))
+	}
+	defer archive.Close()
+	plan, err := o.plan(archive)
+	if err != nil {
+		return Invalid(err)
+	}
+	if _, err := fmt.Fprint(o.Out, plan.Describe()); err != nil {
+		return err
+	}
+	settings, err = settings.ForMigration(plan.Version)
+	if err := errors.Join(err, plan.Check()); err != nil {
+		return Invalid(err)
+	}
+	o.ForRestore = true
+	o.restore = func(ctx context.Context, d *Deployment, config *rest.Config, client kubernetes.Interface) error {
+		return d.Migrate(ctx, config, client, plan, o.Timeout, o.Out)
+	}
+	return i.deploy(ctx, settings, o.DeployOptions)
+}
+
+func (o MigrateOptions) plan(archive io.ReaderAt) (plan migration.Plan, err error) {
+	plan.RevokeRootTokens, plan.RemoveAuditDevices = o.RevokeRootTokens, o.RemoveAuditDevices
+	keys, err := secretfile.ReadKeys("--keys-file", o.KeysFile)
+	if err == nil && o.TokenFile != "" {
+		plan.Token, err = secretfile.ReadToken("--admin-token-file", o.TokenFile)
+	}
+	if err == nil {
+		plan.Source, err = migration.Inspect(archive, keys)
+	}
+	return plan, err
+}
 
 // ForMigration returns the settings of a stack that receives the data of a Vault with the given version.
 func (s Settings) ForMigration(source *version.Version) (Settings, error) {

@@ -3,6 +3,7 @@ package installer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -181,4 +182,20 @@ func isGiven(ctx context.Context, client kubernetes.Interface, name string) (boo
 		return false, fmt.Errorf("looking for namespace %s: %w", name, err)
 	}
 	return live.Labels[kube.ManagedByLabel] != kube.ManagedBy, nil
+}
+
+var errNoRegistry = errors.New("deploy requires your registry, because no public registry has vaultproof's images: run `vaultproof images push REGISTRY`, and set registry or --registry")
+
+// RequireRegistry returns an error if the nodes would pull the sidecar, which handles the unseal keys, from a Docker
+// Hub namespace that the project does not own.
+func (d Deployment) RequireRegistry(ctx context.Context, client kubernetes.Interface) error {
+	if d.Stack.Registry != "" {
+		return nil
+	}
+	const mostKindNodes = 100
+	nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: mostKindNodes})
+	if err == nil && kube.Preloaded(nodes.Items, kube.OfficialName(images.BootstrapRef)) {
+		return nil
+	}
+	return errNoRegistry
 }

@@ -3,7 +3,6 @@ package installer
 import (
 	"context"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -90,8 +89,6 @@ func (d Deployment) pods(ctx context.Context, config *rest.Config, client kubern
 	}
 	return podsOf(objects)
 }
-
-func sortedImages(programs map[string][]string) []string { return slices.Sorted(maps.Keys(programs)) }
 
 // NewImages reports whether the changes add a workload or change an image.
 func NewImages(changes kube.Changes) bool {

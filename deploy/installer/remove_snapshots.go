@@ -22,11 +22,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// clusterField of custodyMap holds Vault's cluster ID, so that a removal can resume after the pods are gone.
-const clusterField = stack.ClusterField
-
 // identify records the cluster ID, which identifies this Vault's snapshots in a store that others may share. Only the
-// pods can report it, and they must terminate before the snapshots are deleted, or they could save another.
+// pods can report it, and they must terminate before the snapshots are deleted, or they could save another. The record
+// lets a removal resume after the pods are gone.
 func (r *remover) identify(ctx context.Context) error {
 	where, err := r.where(ctx)
 	if err != nil || where["snapshots"] == "" || !r.Data {
@@ -45,7 +43,7 @@ func (r *remover) identify(ctx context.Context) error {
 		r.clusterIDErr = err
 		return nil
 	}
-	note, err := json.Marshal(map[string]any{"data": map[string]string{clusterField: id}})
+	note, err := json.Marshal(map[string]any{"data": map[string]string{stack.ClusterField: id}})
 	if err == nil {
 		_, err = r.client.CoreV1().ConfigMaps(r.Namespace).Patch(ctx, custodyMap, types.MergePatchType, note, metav1.PatchOptions{FieldManager: kube.FieldManager})
 	}
@@ -66,7 +64,7 @@ func (r *remover) snapshots(ctx context.Context) error {
 	if err != nil || where["snapshots"] == "" {
 		return err
 	}
-	url, cluster := where["snapshots"], where[clusterField]
+	url, cluster := where["snapshots"], where[stack.ClusterField]
 	if len(r.snapshotClaims) > 0 && !r.keysDeleted {
 		r.notef("%v", &owned.Kept{
 			Object: "the PVCs " + strings.Join(r.snapshotClaims, ", "), Reason: "they may hold snapshots, whose keys were kept",
@@ -116,7 +114,7 @@ func (r *remover) unlistedSnapshot(ctx context.Context, where map[string]string)
 	}
 	all, _ := snapshot.Newest(ctx, store) // the step snapshots reports an error
 	for _, one := range all {
-		if snapshot.SameVault(one.Cluster, where[clusterField]) && r.ownership.history.Author(one.Cluster) == "" {
+		if snapshot.SameVault(one.Cluster, where[stack.ClusterField]) && r.ownership.history.Author(one.Cluster) == "" {
 			return one.Name
 		}
 	}
