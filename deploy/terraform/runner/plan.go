@@ -11,10 +11,11 @@ import (
 	"strings"
 
 	"github.com/hashicorp/terraform-exec/tfexec"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// documents lists the attributes that contain JSON. Their differences are reported by inner field name.
-var documents = []string{"data_json"}
+// documentField is the attribute that contains JSON. Its differences are reported by inner field name.
+const documentField = "data_json"
 
 // Change describes the planned action for one resource.
 type Change struct {
@@ -93,17 +94,12 @@ func (c command) plan(ctx context.Context) ([]Change, error) {
 func differing(before, after any) []string {
 	was, _ := before.(map[string]any)
 	will, _ := after.(map[string]any)
-	all := maps.Clone(will)
-	if all == nil {
-		all = map[string]any{}
-	}
-	maps.Copy(all, was)
 	var fields []string
-	for _, name := range slices.Sorted(maps.Keys(all)) {
+	for _, name := range sets.List(sets.KeySet(was).Union(sets.KeySet(will))) {
 		if reflect.DeepEqual(was[name], will[name]) {
 			continue
 		}
-		if slices.Contains(documents, name) {
+		if name == documentField {
 			if inner := differingInJSON(was[name], will[name]); len(inner) > 0 {
 				fields = append(fields, inner...)
 				continue

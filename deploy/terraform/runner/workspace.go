@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -213,20 +212,13 @@ func (w *Workspace) run(ctx context.Context, what string, f func(command) error)
 	if err := tf.SetEnv(w.environment(address, string(token))); err != nil {
 		return fmt.Errorf("%s: preparing Terraform's environment: %w", what, err)
 	}
-	if err := w.initOnce(ctx, tf); err != nil {
-		return failure(what+": installing the providers", err, token)
+	if !w.ready {
+		if err := tf.Init(ctx); err != nil {
+			return failure(what+": installing the providers", err, token)
+		}
+		w.ready = true
 	}
 	return failure(what, f(command{Terraform: tf, log: log, vault: client}), token)
-}
-
-// initOnce installs the providers on the first call.
-func (w *Workspace) initOnce(ctx context.Context, tf *tfexec.Terraform) error {
-	if w.ready {
-		return nil
-	}
-	err := tf.Init(ctx)
-	w.ready = err == nil
-	return err
 }
 
 // failure adds the operation to err and redacts the token if the tool included it.
@@ -234,7 +226,7 @@ func failure(what string, err error, token []byte) error {
 	switch {
 	case err == nil:
 		return nil
-	case len(token) > 0 && bytes.Contains([]byte(err.Error()), token):
+	case len(token) > 0 && strings.Contains(err.Error(), string(token)):
 		return fmt.Errorf("%s: %s", what, strings.ReplaceAll(err.Error(), string(token), "[redacted]"))
 	}
 	return fmt.Errorf("%s: %w", what, err)

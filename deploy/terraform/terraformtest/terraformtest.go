@@ -16,16 +16,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
-// Environment variables that locate the binary and its providers. Tests never contact a registry.
-const (
-	MirrorEnv = testprogram.MirrorEnv
-)
-
 // Tool finds Terraform or OpenTofu. Without one the test is skipped, or fails in CI.
 func Tool(t testing.TB) runner.Tool {
 	t.Helper()
 	tool := runner.Tool{Binary: testprogram.Terraform(t)}
-	if os.Getenv(MirrorEnv) != "" {
+	if os.Getenv(testprogram.MirrorEnv) != "" {
 		tool.Mirror = testprogram.ProviderMirror(t)
 	}
 	return tool
