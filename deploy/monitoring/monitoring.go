@@ -19,10 +19,6 @@ var FS embed.FS
 const (
 	// RulesFile is the source of the rules, in plain Prometheus format.
 	RulesFile = "rules.yaml"
-	// PrometheusRuleFile is generated from RulesFile for the Prometheus operator.
-	PrometheusRuleFile = "prometheusrule.yaml"
-	// GoogleRulesFile is generated from RulesFile for Google's managed Prometheus.
-	GoogleRulesFile = "gke/rules.yaml"
 	// CasesFile has test cases that show when each rule fires.
 	CasesFile = "cases.yaml"
 	// NightlyRulesFile has the rules on the results of nightly runs, and NightlyCasesFile their test cases.
@@ -45,9 +41,6 @@ const header = "# Generated from rules.yaml by go generate. Do not edit.\n"
 func PrometheusRule() ([]byte, error) {
 	return ruleObject("monitoring.coreos.com/v1", "PrometheusRule")
 }
-
-// GoogleRules returns the same rules as an object of Google Cloud Managed Service for Prometheus.
-func GoogleRules() ([]byte, error) { return ruleObject("monitoring.googleapis.com/v1", "Rules") }
 
 func ruleObject(apiVersion, kind string) ([]byte, error) {
 	rules, err := Rules()

@@ -17,7 +17,7 @@ import (
 var update = flag.Bool("update", false, "regenerate the generated files")
 
 func TestPrometheusRuleIsMadeFromTheRules(t *testing.T) {
-	for name, object := range map[string]func() ([]byte, error){PrometheusRuleFile: PrometheusRule, GoogleRulesFile: GoogleRules} {
+	for name, object := range generated {
 		want, err := object()
 		if err != nil {
 			t.Fatal(err)
@@ -132,4 +132,11 @@ func TestScrapeConfigsMatchTheRules(t *testing.T) {
 			}
 		}
 	}
+}
+
+// generated are the files that are generated from RulesFile: for the Prometheus operator, and for Google Cloud Managed
+// Service for Prometheus.
+var generated = map[string]func() ([]byte, error){
+	"prometheusrule.yaml": PrometheusRule,
+	"gke/rules.yaml":      func() ([]byte, error) { return ruleObject("monitoring.googleapis.com/v1", "Rules") },
 }

@@ -36,8 +36,6 @@ const (
 	DefaultPrefix    = "vault"
 	DefaultHost      = "vault.vaultproof.test"
 
-	overlayGKE = "gke"
-
 	statefulSetName = "vault"
 	drillName       = "vault-restore-drill"
 	renewalName     = "vault-certificate-renewal"

@@ -49,3 +49,5 @@ func TestCustodyAddresses(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
+
+const overlayGKE = "gke"
