@@ -126,6 +126,14 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 	return all, nil
 }
 
+// ignoreForbidden drops the error of a denied request, because the permission check reports it.
+func ignoreForbidden(err error) error {
+	if apierrors.IsForbidden(err) {
+		return nil
+	}
+	return err
+}
+
 // startable rejects images that cannot start under the restricted Pod Security level. A rollout would stall at the
 // first pod.
 func startable(set *appsv1.StatefulSet) error {
@@ -159,12 +167,9 @@ func checkNamespace(ctx context.Context, client kubernetes.Interface, opts Optio
 // checkStopped rejects a StatefulSet that was scaled to zero. That is how an operator seals Vault in an emergency, and
 // new pods would unseal themselves.
 func checkStopped(ctx context.Context, client kubernetes.Interface, namespace string) ([]error, error) {
-	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the permission check reports Forbidden
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
+	live, err := deployedSet(ctx, client, namespace)
+	if live == nil {
+		return nil, ignoreForbidden(err)
 	}
 	if live.Spec.Replicas == nil || *live.Spec.Replicas > 0 {
 		return nil, nil

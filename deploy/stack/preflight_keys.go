@@ -29,11 +29,8 @@ func checkKeyLocation(ctx context.Context, client kubernetes.Interface, opts Opt
 func settingsOfData(ctx context.Context, client kubernetes.Interface, namespace string,
 	changes func(settings map[string]string) bool) (map[string]string, error) {
 	settings, err := deployedSettings(ctx, client, namespace)
-	if apierrors.IsForbidden(err) { // the permission check reports it
-		return nil, nil
-	}
 	if settings == nil || !changes(settings) {
-		return nil, err
+		return nil, ignoreForbidden(err)
 	}
 	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
 	if err != nil && !apierrors.IsForbidden(err) {

@@ -30,15 +30,16 @@ func NoteImage(ctx context.Context, client kubernetes.Interface, namespace strin
 	if err != nil {
 		return err
 	}
+	live, err := deployedSet(ctx, client, namespace)
+	if err != nil {
+		return err
+	}
 	annotations := map[string]string{}
-	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
-	if err == nil {
+	if live != nil {
 		annotations[sizesAnnotation] = live.Annotations[sizesAnnotation]
 		if running == nil {
 			image, running = settledImage(live)
 		}
-	} else if !apierrors.IsNotFound(err) {
-		return fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
 	}
 	if running == nil {
 		return nil

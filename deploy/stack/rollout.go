@@ -199,12 +199,9 @@ func withOnDeleteStrategy(objects kube.Objects) (kube.Objects, error) {
 // replacesPods reports whether applying next would replace the pods of an existing StatefulSet, or an earlier
 // rollout may be incomplete.
 func replacesPods(ctx context.Context, client kubernetes.Interface, cluster applier, next *unstructured.Unstructured) (bool, error) {
-	live, err := client.AppsV1().StatefulSets(next.GetNamespace()).Get(ctx, next.GetName(), metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || err == nil && live.DeletionTimestamp != nil {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("reading StatefulSet %s/%s: %w", next.GetNamespace(), next.GetName(), err)
+	live, err := deployedSet(ctx, client, next.GetNamespace())
+	if live == nil || live.DeletionTimestamp != nil {
+		return false, err
 	}
 	changes, err := cluster.Plan(ctx, kube.Objects{next})
 	if err != nil {

@@ -27,6 +27,18 @@ type Installed struct {
 	Version string
 }
 
+// deployedSet returns the stack's StatefulSet, or nil if it does not exist.
+func deployedSet(ctx context.Context, client kubernetes.Interface, namespace string) (*appsv1.StatefulSet, error) {
+	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
+	}
+	return live, nil
+}
+
 // Running returns the stack's Vault in a namespace. It returns the zero value if there is none or
 // its version cannot be determined.
 func Running(ctx context.Context, client kubernetes.Interface, namespace string) (Installed, error) {
@@ -40,16 +52,15 @@ func Running(ctx context.Context, client kubernetes.Interface, namespace string)
 // running returns the image and version of the newest Vault known to have used the data. The version is nil if
 // there is none.
 func running(ctx context.Context, client kubernetes.Interface, namespace string) (string, *version.Version, error) {
-	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
-	if err != nil && !apierrors.IsNotFound(err) {
-		return "", nil, fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
+	live, err := deployedSet(ctx, client, namespace)
+	if err != nil {
+		return "", nil, err
 	}
-	exists := err == nil
 	image, newest, err := newestPod(ctx, client, namespace, "")
 	if err != nil {
 		return "", nil, err
 	}
-	if exists {
+	if live != nil {
 		// If two images have the same version, prefer the one being rolled out.
 		next, ran, err := newestPod(ctx, client, namespace, imageOf(live.Spec.Template.Spec))
 		if err != nil || ran != nil && (newest == nil || !ran.LessThan(newest)) {

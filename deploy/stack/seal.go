@@ -84,7 +84,7 @@ func DeployedSeal(ctx context.Context, client kubernetes.Interface, namespace st
 func withExisting(ctx context.Context, client kubernetes.Interface, opts Options) (Options, error) {
 	if opts.Seal == "" {
 		seal, _, err := DeployedSeal(ctx, client, opts.Namespace)
-		if err != nil && !apierrors.IsForbidden(err) { // the permission check reports Forbidden
+		if ignoreForbidden(err) != nil {
 			return opts, err
 		}
 		opts.Seal, opts.keepsSeal = seal, true
@@ -98,11 +98,8 @@ func checkSeal(ctx context.Context, client kubernetes.Interface, opts Options) (
 		return nil, nil
 	}
 	deployed, hasData, err := DeployedSeal(ctx, client, opts.Namespace)
-	switch {
-	case apierrors.IsForbidden(err): // reported by the permission check
-		return nil, nil
-	case err != nil || !hasData || opts.Seal == "" || opts.Seal == deployed:
-		return nil, err
+	if err != nil || !hasData || opts.Seal == "" || opts.Seal == deployed {
+		return nil, ignoreForbidden(err)
 	}
 	return []error{fmt.Errorf("the data in namespace %s has the seal %s, and Vault could not unseal it with %s, so nothing "+
 		"was deployed; vaultproof does not migrate seals: keep the existing seal, or deploy a new Vault in another "+

@@ -61,7 +61,7 @@ func withExistingSizes(ctx context.Context, client kubernetes.Interface, opts Op
 	} else if err == nil && live.Annotations[sizesAnnotation] == "" {
 		opts.existing = new(vaultSizesOf(live))
 	}
-	if err != nil && !apierrors.IsForbidden(err) { // the permission check reports Forbidden
+	if ignoreForbidden(err) != nil {
 		return opts, fmt.Errorf("reading the sizes of the stack in namespace %s: %w", opts.Namespace, err)
 	}
 	return opts, nil

@@ -192,14 +192,11 @@ func checkVersion(ctx context.Context, client kubernetes.Interface, opts Options
 	if opts.VaultVersion == "" && opts.disposable() {
 		return nil, nil
 	}
-	switch err := keepRunning(ctx, client, objects.DeepCopy(), opts); {
-	case errors.Is(err, ErrDowngrade), errors.Is(err, ErrUpgrade), errors.Is(err, errUnknownVersion):
+	err := keepRunning(ctx, client, objects.DeepCopy(), opts)
+	if errors.Is(err, ErrDowngrade) || errors.Is(err, ErrUpgrade) || errors.Is(err, errUnknownVersion) {
 		return []error{err}, nil
-	case apierrors.IsForbidden(err): // reported by the permission check
-		return nil, nil
-	default:
-		return nil, err
 	}
+	return nil, ignoreForbidden(err)
 }
 
 // sameEdition reports whether two images differ at most in registry and digest. This keeps an Enterprise or custom
@@ -231,12 +228,9 @@ func RenderFor(ctx context.Context, client kubernetes.Interface, opts Options) (
 // remaining pods from the highest ordinal down, regardless of which is active, while the upgrade replaces others.
 // A completed or rolled-back upgrade does not block a deployment, even if its annotation remains.
 func checkUpgrade(ctx context.Context, client kubernetes.Interface, namespace string) ([]error, error) {
-	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the permission check reports Forbidden
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
+	live, err := deployedSet(ctx, client, namespace)
+	if live == nil {
+		return nil, ignoreForbidden(err)
 	}
 	if live.Annotations[target.UpgradeNote] == "" || live.Spec.UpdateStrategy.Type != appsv1.OnDeleteStatefulSetStrategyType {
 		return nil, nil
