@@ -571,12 +571,10 @@ func TestSidecarIsPulledOnlyFromTheUsersRegistry(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got []any
-		for _, object := range objects {
-			eachContainer(object.Object, func(container map[string]any, image string) {
-				if strings.Contains(image, sidecarImage) {
-					got = append(got, container["imagePullPolicy"])
-				}
-			})
+		for _, container := range containersOf(objects) {
+			if strings.Contains(container["image"].(string), sidecarImage) {
+				got = append(got, container["imagePullPolicy"])
+			}
 		}
 		if len(got) < 3 || slices.ContainsFunc(got, func(policy any) bool { return policy != want }) {
 			t.Errorf("with registry %q, the pull policies are %v, want %s for the sidecar, its init container and the restore drill", registry, got, want)
