@@ -45,9 +45,9 @@ func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
 	d := &allDeleted{env: f.Env}
 	var pods []corev1.Pod
 	for _, name := range f.Pods {
-		pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, name, metav1.GetOptions{})
+		pod, err := f.Env.readPod(ctx, name, "before deleting it")
 		if err != nil {
-			return nil, fmt.Errorf("reading pod %s/%s before deleting it: %w", f.Env.Namespace, name, err)
+			return nil, err
 		}
 		d.crashes = append(d.crashes, &podCrash{env: f.Env, pod: pod})
 		pods = append(pods, *pod)

@@ -96,9 +96,9 @@ func (e *Env) serviceAddresses(ctx context.Context, services ...corev1.Service) 
 func (e *Env) victims(ctx context.Context, names []string) ([]*corev1.Pod, error) {
 	var victims []*corev1.Pod
 	for _, name := range names {
-		pod, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, name, metav1.GetOptions{})
+		pod, err := e.readPod(ctx, name, "before partitioning it")
 		if err != nil {
-			return nil, fmt.Errorf("reading pod %s/%s before partitioning it: %w", e.Namespace, name, err)
+			return nil, err
 		}
 		if pod.Spec.HostNetwork {
 			return nil, fmt.Errorf("%w: pod %s uses the host network, so a partition would affect its entire node", ErrUnavailable, name)

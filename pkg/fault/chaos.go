@@ -184,17 +184,11 @@ func NeedsChaosMesh(err error) bool { return errors.Is(err, errNoDaemon) }
 // ChaosMeshOn returns an error unless Chaos Mesh can inject faults on all of these nodes.
 func (e *Env) ChaosMeshOn(ctx context.Context, nodes ...string) error {
 	for _, node := range nodes {
-		if err := e.daemonOn(ctx, node); err != nil {
+		if _, err := e.daemonPod(ctx, node); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// daemonOn checks that Chaos Mesh has a ready daemon on a node.
-func (e *Env) daemonOn(ctx context.Context, node string) error {
-	_, err := e.daemonPod(ctx, node)
-	return err
 }
 
 func (e *Env) daemonPod(ctx context.Context, node string) (*corev1.Pod, error) {

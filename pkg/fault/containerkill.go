@@ -45,29 +45,12 @@ func (f *ContainerKill) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &containerKilled{chaosObject: created, fault: f, before: before}, nil
+	return f.Env.restarting(f.Pod, before, created), nil
 }
 
-type containerKilled struct {
-	*chaosObject
-	fault  *ContainerKill
-	before corev1.ContainerStatus
-}
-
-// Patience covers the kubelet's back-off.
-func (k *containerKilled) Patience() time.Duration { return restartTimeout }
-
-// Witness waits until the kubelet runs a replacement container.
-func (k *containerKilled) Witness(ctx context.Context) (Witness, error) {
-	return k.env.awaitRestart(ctx, k.fault.Pod, k.before, k.diagnostics)
-}
-
-// awaitRestart waits until the kubelet runs a replacement for the container before. On a timeout, it appends the
-// injector's diagnostics to the error.
-func (e *Env) awaitRestart(
-	ctx context.Context, name string, before corev1.ContainerStatus, diagnostics func(context.Context) string,
-) (Witness, error) {
-	return witnessPoll{where: "in pod " + name + " ", diagnostics: diagnostics}.await(ctx, func(ctx context.Context) (string, bool, error) {
+// restarting returns the Injected whose witness is a replacement for the container before. object may be nil.
+func (e *Env) restarting(name string, before corev1.ContainerStatus, object *chaosObject) Injected {
+	observe := func(ctx context.Context) (string, bool, error) {
 		pod, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return "", false, err
@@ -75,7 +58,36 @@ func (e *Env) awaitRestart(
 		now, _ := kube.ContainerStatus(pod, before.Name)
 		evidence, renewed := renewed(before, now)
 		return evidence, renewed, nil
-	})
+	}
+	return &signaled{object: object, where: "in pod " + name + " ", observe: observe, patience: restartTimeout}
+}
+
+// signaled is a container that got a signal which ends it.
+type signaled struct {
+	object   *chaosObject // nil if the signal was sent from inside the container
+	where    string       // as in witnessPoll
+	observe  observer
+	patience time.Duration
+}
+
+// Patience covers the kubelet's back-off, if the witness is the next container.
+func (s *signaled) Patience() time.Duration { return s.patience }
+
+// Witness waits for the kubelet's record. On a timeout, it appends the diagnostics of Chaos Mesh to the error.
+func (s *signaled) Witness(ctx context.Context) (Witness, error) {
+	poll := witnessPoll{where: s.where}
+	if s.object != nil {
+		poll.diagnostics = s.object.diagnostics
+	}
+	return poll.await(ctx, s.observe)
+}
+
+// Recover only deletes the Chaos Mesh object: the kubelet restarts the container.
+func (s *signaled) Recover(ctx context.Context) error {
+	if s.object == nil {
+		return nil
+	}
+	return s.object.Recover(ctx)
 }
 
 // renewed reports whether a newer container than before is running. It compares only times from the node's clock,

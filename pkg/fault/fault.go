@@ -36,6 +36,7 @@ import (
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
@@ -210,6 +211,18 @@ func (e *Env) labels() map[string]string {
 	return map[string]string{managedBy: managedByValue, runLabel: e.RunID}
 }
 
+// readPod reads a pod in Vault's namespace. purpose completes the error, as in "before deleting it".
+func (e *Env) readPod(ctx context.Context, name, purpose string) (*corev1.Pod, error) {
+	pod, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("reading pod %s/%s %s: %w", e.Namespace, name, purpose, err)
+	}
+	return pod, nil
+}
+
+// observer looks for a witness once.
+type observer = func(context.Context) (evidence string, found bool, err error)
+
 // witnessPoll describes the wait for a witness.
 type witnessPoll struct {
 	// where precedes each observation, such as "in pod vault-0 ".
@@ -224,7 +237,7 @@ type witnessPoll struct {
 
 // await calls observe until it finds the witness or ctx ends. It retries errors, because a fault can disrupt the source
 // of its own witness. An empty observation keeps the previous one.
-func (p witnessPoll) await(ctx context.Context, observe func(context.Context) (evidence string, found bool, err error)) (Witness, error) {
+func (p witnessPoll) await(ctx context.Context, observe observer) (Witness, error) {
 	seen := cmp.Or(p.unseen, "the API server did not respond in time")
 	err := wait.PollUntilContextCancel(ctx, cmp.Or(p.every, pollEvery), true, func(ctx context.Context) (bool, error) {
 		evidence, found, err := observe(ctx)

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -25,9 +24,9 @@ true`
 // killInside sends SIGKILL from inside the container, for clusters without Chaos Mesh. The kernel protects PID 1 from
 // that, but the common images start Vault under a shell or an init process.
 func (f *ProcessKill) killInside(ctx context.Context, before corev1.ContainerStatus, why error) (Injected, error) {
-	pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, f.Pod, metav1.GetOptions{})
+	pod, err := f.Env.readPod(ctx, f.Pod, "before killing its process")
 	if err != nil {
-		return nil, fmt.Errorf("%w; reading pod %s/%s before killing its process: %w", why, f.Env.Namespace, f.Pod, err)
+		return nil, fmt.Errorf("%w; %w", why, err)
 	}
 	processes, err := f.Env.killableInside(ctx, pod)
 	if err != nil {
@@ -37,7 +36,7 @@ func (f *ProcessKill) killInside(ctx context.Context, before corev1.ContainerSta
 		return nil, err
 	}
 	f.Env.signal(ctx, f.Pod, "KILL", processes)
-	return &killedInside{fault: f, before: before}, nil
+	return &signaled{observe: f.observeKill(before)}, nil
 }
 
 // killableInside is vaultInside for SIGKILL and SIGSTOP, which PID 1 does not receive from its own container.
@@ -74,16 +73,3 @@ func (e *Env) signal(ctx context.Context, pod, name string, processes []string) 
 func (e *Env) inVault(pod string, args ...string) kube.Command {
 	return kube.Command{Namespace: e.Namespace, Pod: pod, Container: e.Container, Args: args}
 }
-
-type killedInside struct {
-	fault  *ProcessKill
-	before corev1.ContainerStatus
-}
-
-// Witness waits until the kubelet has recorded the SIGKILL.
-func (k *killedInside) Witness(ctx context.Context) (Witness, error) {
-	return k.fault.witness(ctx, k.before, nil)
-}
-
-// Recover has nothing to undo: the kubelet restarts the container.
-func (*killedInside) Recover(context.Context) error { return nil }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -66,9 +65,9 @@ type nodeContainer struct {
 // findContainer finds Vault's container in a pod. It returns ErrUnavailable if the container is not running or its node has no
 // usable daemon.
 func (e *Env) findContainer(ctx context.Context, name string) (nodeContainer, error) {
-	pod, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, name, metav1.GetOptions{})
+	pod, err := e.readPod(ctx, name, "to find its container")
 	if err != nil {
-		return nodeContainer{}, fmt.Errorf("reading pod %s/%s to find its container: %w", e.Namespace, name, err)
+		return nodeContainer{}, err
 	}
 	return e.findContainerOf(ctx, pod)
 }

@@ -170,7 +170,7 @@ func (p *partitioned) Witness(ctx context.Context) (Witness, error) {
 
 // droppedPackets observes whether a DROP rule of Chaos Mesh in a pod's network namespace has dropped more packets than
 // at the first reading. It ignores chains that nothing jumps to, because those remain after a recovery.
-func (e *Env) droppedPackets(victims []*corev1.Pod, direction v1alpha1.Direction) chaosObserver {
+func (e *Env) droppedPackets(victims []*corev1.Pod, direction v1alpha1.Direction) observer {
 	first := map[*corev1.Pod]map[string]uint64{}
 	return func(ctx context.Context) (seen string, _ bool, failed error) {
 		for _, victim := range victims {

@@ -43,9 +43,9 @@ func (f *PodDelete) Inject(ctx context.Context) (Injected, error) {
 	if f.Force && f.Env.NoStorageLock {
 		return (&AllPodsDelete{Env: f.Env, Pods: []string{f.Pod}}).Inject(ctx)
 	}
-	pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, f.Pod, metav1.GetOptions{})
+	pod, err := f.Env.readPod(ctx, f.Pod, "before deleting it")
 	if err != nil {
-		return nil, fmt.Errorf("reading pod %s/%s before deleting it: %w", f.Env.Namespace, f.Pod, err)
+		return nil, err
 	}
 	permit, err := f.Env.Decide(ctx, Disruption{Pods: []corev1.Pod{*pod}, InTurn: f.InTurn})
 	if err != nil {

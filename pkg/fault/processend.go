@@ -3,12 +3,8 @@ package fault
 import (
 	"context"
 	"fmt"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // ProcessEnd terminates Vault in a pod with SIGTERM. Its witness is the replacement container that the
@@ -29,15 +25,12 @@ func (f *ProcessEnd) Terminates(p corev1.Pod) bool { return p.Name == f.Pod }
 // Inject sends the signal from inside the container. If that is not possible, Chaos Mesh kills the
 // container.
 func (f *ProcessEnd) Inject(ctx context.Context) (Injected, error) {
-	pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, f.Pod, metav1.GetOptions{})
+	pod, err := f.Env.readPod(ctx, f.Pod, "before terminating its process")
 	if err != nil {
-		return nil, fmt.Errorf("reading pod %s/%s before terminating its process: %w", f.Env.Namespace, f.Pod, err)
+		return nil, err
 	}
-	before, ok := kube.ContainerStatus(pod, f.Env.Container)
-	if !ok || before.State.Running == nil {
-		return nil, fmt.Errorf("%w: container %s of pod %s is not running", ErrUnavailable, f.Env.Container, f.Pod)
-	}
-	if err := f.Env.checkContainerRestart(ctx, pod); err != nil {
+	before, err := f.Env.stoppable(ctx, pod, f.Env.Container)
+	if err != nil {
 		return nil, err
 	}
 	processes, why := f.Env.vaultInside(ctx, pod)
@@ -52,21 +45,5 @@ func (f *ProcessEnd) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	f.Env.signal(ctx, f.Pod, "TERM", processes)
-	return &processEnded{fault: f, before: before}, nil
+	return f.Env.restarting(f.Pod, before, nil), nil
 }
-
-type processEnded struct {
-	fault  *ProcessEnd
-	before corev1.ContainerStatus
-}
-
-// Patience covers the kubelet's back-off.
-func (*processEnded) Patience() time.Duration { return restartTimeout }
-
-// Witness waits until the kubelet runs a replacement container.
-func (e *processEnded) Witness(ctx context.Context) (Witness, error) {
-	return e.fault.Env.awaitRestart(ctx, e.fault.Pod, e.before, nil)
-}
-
-// Recover has nothing to undo: the kubelet restarts the container.
-func (*processEnded) Recover(context.Context) error { return nil }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -46,30 +45,16 @@ func (f *ProcessKill) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &processKilled{chaosObject: created, fault: f, before: before}, nil
+	return &signaled{object: created, observe: f.observeKill(before)}, nil
 }
 
-type processKilled struct {
-	*chaosObject
-	fault  *ProcessKill
-	before corev1.ContainerStatus
-}
-
-// Witness waits until the kubelet has recorded that the container which ran
-// before ended by SIGKILL, and that another one is there.
-func (k *processKilled) Witness(ctx context.Context) (Witness, error) {
-	return k.fault.witness(ctx, k.before, k.diagnostics)
-}
-
-// witness waits for the kubelet to record the kill. On a timeout, it appends the injector's diagnostics to the error.
-func (f *ProcessKill) witness(
-	ctx context.Context, before corev1.ContainerStatus, diagnostics func(context.Context) string,
-) (Witness, error) {
-	return witnessPoll{diagnostics: diagnostics}.await(ctx, func(ctx context.Context) (string, bool, error) {
+// observeKill observes whether the kubelet has recorded that the container before ended by SIGKILL.
+func (f *ProcessKill) observeKill(before corev1.ContainerStatus) observer {
+	return func(ctx context.Context) (string, bool, error) {
 		status, err := f.Env.vaultStatus(ctx, f.Pod)
 		evidence, killed := killedBySignal(before.ContainerID, status)
 		return evidence, killed, err
-	})
+	}
 }
 
 // killedBySignal reports whether the container with the ID before exited with code 137. It ignores the exit time, which
@@ -91,21 +76,28 @@ func killedBySignal(before string, now corev1.ContainerStatus) (evidence string,
 }
 
 // killable returns a container's status before it is killed, or ErrUnavailable if it cannot be killed.
-func (e *Env) killable(ctx context.Context, pod, container string) (corev1.ContainerStatus, error) {
-	p, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, pod, metav1.GetOptions{})
+func (e *Env) killable(ctx context.Context, name, container string) (corev1.ContainerStatus, error) {
+	pod, err := e.readPod(ctx, name, "before killing its process")
 	if err != nil {
-		return corev1.ContainerStatus{}, fmt.Errorf("reading pod %s/%s before killing its process: %w", e.Namespace, pod, err)
+		return corev1.ContainerStatus{}, err
 	}
-	before, ok := kube.ContainerStatus(p, container)
-	if !ok || before.State.Running == nil {
-		return before, fmt.Errorf("%w: container %s of pod %s is not running", ErrUnavailable, container, pod)
+	before, err := e.stoppable(ctx, pod, container)
+	if err != nil {
+		return before, err
 	}
-	if container == e.Container {
-		if err := e.checkContainerRestart(ctx, p); err != nil {
-			return before, err
-		}
+	return before, e.ChaosMeshOn(ctx, pod.Spec.NodeName)
+}
+
+// stoppable returns a container's status, and ErrUnavailable unless the container is running and may be restarted.
+func (e *Env) stoppable(ctx context.Context, pod *corev1.Pod, container string) (corev1.ContainerStatus, error) {
+	status, _ := kube.ContainerStatus(pod, container)
+	if status.State.Running == nil {
+		return status, fmt.Errorf("%w: container %s of pod %s is not running", ErrUnavailable, container, pod.Name)
 	}
-	return before, e.daemonOn(ctx, p.Spec.NodeName)
+	if container != e.Container {
+		return status, nil
+	}
+	return status, e.checkContainerRestart(ctx, pod)
 }
 
 // sigkill returns a PodChaos that kills a container once. verb becomes part of the object's name.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
@@ -52,10 +51,9 @@ func runAnnotation(run string) string { return managedByValue + " run " + run }
 
 // Inject sets the hold annotation and seals Vault.
 func (f *HeldSeal) Inject(ctx context.Context) (Injected, error) {
-	pods := f.Env.Client.CoreV1().Pods(f.Env.Namespace)
-	pod, err := pods.Get(ctx, f.Pod, metav1.GetOptions{})
+	pod, err := f.Env.readPod(ctx, f.Pod, "before sealing it")
 	if err != nil {
-		return nil, fmt.Errorf("reading pod %s/%s before sealing it: %w", f.Env.Namespace, f.Pod, err)
+		return nil, err
 	}
 	if err := checkNoHold(pod); err != nil {
 		return nil, err

@@ -199,7 +199,7 @@ func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 }
 
 // scheduledPackets observes whether the scheduler of one of the pods has held packets back since the first reading.
-func (e *Env) scheduledPackets(pods []*corev1.Pod, kind string, delay time.Duration) chaosObserver {
+func (e *Env) scheduledPackets(pods []*corev1.Pod, kind string, delay time.Duration) observer {
 	first := map[*corev1.Pod]scheduler{}
 	return func(ctx context.Context) (seen string, _ bool, failed error) {
 		for _, pod := range pods {

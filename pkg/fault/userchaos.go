@@ -246,7 +246,7 @@ func (f *Chaos) Obstacles() Obstacle {
 
 // Inject verifies that the fault is safe and can work on each pod's node, and creates the object.
 func (f *Chaos) Inject(ctx context.Context) (Injected, error) {
-	var observe chaosObserver
+	var observe observer
 	var err error
 	switch o := f.object.(type) {
 	case *v1alpha1.PodChaos:
@@ -273,12 +273,9 @@ func (f *Chaos) Inject(ctx context.Context) (Injected, error) {
 	return &chaosCreated{chaosObject: created, observe: observe, duration: f.Duration, at: time.Now()}, nil
 }
 
-// chaosObserver looks for the witness of an object once. See witnessPoll.await.
-type chaosObserver = func(context.Context) (evidence string, found bool, err error)
-
 type chaosCreated struct {
 	*chaosObject
-	observe  chaosObserver
+	observe  observer
 	duration time.Duration
 	at       time.Time
 }

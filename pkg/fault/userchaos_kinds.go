@@ -18,7 +18,7 @@ import (
 // This file has the preconditions and the witness of each kind of a user's Chaos Mesh object.
 
 // allObserved finds a witness once each observer has found its own.
-func allObserved(observers []chaosObserver) chaosObserver {
+func allObserved(observers []observer) observer {
 	var seen []string
 	return func(ctx context.Context) (string, bool, error) {
 		for _, observe := range observers[len(seen):] {
@@ -32,11 +32,11 @@ func allObserved(observers []chaosObserver) chaosObserver {
 	}
 }
 
-func (f *Chaos) preparePodChaos(ctx context.Context, spec *v1alpha1.PodChaosSpec) (chaosObserver, error) {
-	var observers []chaosObserver
+func (f *Chaos) preparePodChaos(ctx context.Context, spec *v1alpha1.PodChaosSpec) (observer, error) {
+	var observers []observer
 	for i := range f.pods {
 		pod := &f.pods[i]
-		if err := f.env.daemonOn(ctx, pod.Spec.NodeName); err != nil {
+		if err := f.env.ChaosMeshOn(ctx, pod.Spec.NodeName); err != nil {
 			return nil, err
 		}
 		if err := f.checkRestart(ctx, spec, pod); err != nil {
@@ -85,7 +85,7 @@ func (f *Chaos) checkRestart(ctx context.Context, spec *v1alpha1.PodChaosSpec, p
 	return f.env.CheckReplacement(ctx, *pod)
 }
 
-func (e *Env) podGone(old *corev1.Pod) chaosObserver {
+func (e *Env) podGone(old *corev1.Pod) observer {
 	return func(ctx context.Context) (string, bool, error) {
 		pod, err := e.Client.CoreV1().Pods(old.Namespace).Get(ctx, old.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
@@ -98,7 +98,7 @@ func (e *Env) podGone(old *corev1.Pod) chaosObserver {
 	}
 }
 
-func (e *Env) containerEnded(old *corev1.Pod, before corev1.ContainerStatus) chaosObserver {
+func (e *Env) containerEnded(old *corev1.Pod, before corev1.ContainerStatus) observer {
 	return func(ctx context.Context) (string, bool, error) {
 		pod, err := e.Client.CoreV1().Pods(old.Namespace).Get(ctx, old.Name, metav1.GetOptions{})
 		if err != nil {
@@ -120,7 +120,7 @@ var schedulerFor = map[v1alpha1.NetworkChaosAction]string{
 }
 
 // prepareNetworkChaos treats the target's pods as the selected ones, because Chaos Mesh may change either side.
-func (f *Chaos) prepareNetworkChaos(ctx context.Context, spec *v1alpha1.NetworkChaosSpec) (chaosObserver, error) {
+func (f *Chaos) prepareNetworkChaos(ctx context.Context, spec *v1alpha1.NetworkChaosSpec) (observer, error) {
 	scheduler := schedulerFor[spec.Action]
 	required := []string{scheduler}
 	if spec.Target != nil || len(spec.ExternalTargets) > 0 {
@@ -163,8 +163,8 @@ func stressesMemory(spec *v1alpha1.StressChaosSpec) bool {
 	return slices.Contains(stressPrograms(spec), stressMemory)
 }
 
-func (f *Chaos) prepareStressChaos(ctx context.Context, spec *v1alpha1.StressChaosSpec) (chaosObserver, error) {
-	var observers []chaosObserver
+func (f *Chaos) prepareStressChaos(ctx context.Context, spec *v1alpha1.StressChaosSpec) (observer, error) {
+	var observers []observer
 	for i := range f.pods {
 		pod := &f.pods[i]
 		containers := spec.ContainerNames
@@ -187,7 +187,7 @@ func (f *Chaos) prepareStressChaos(ctx context.Context, spec *v1alpha1.StressCha
 
 func (f *Chaos) prepareStress(
 	ctx context.Context, spec *v1alpha1.StressChaosSpec, pod *corev1.Pod, container string,
-) (chaosObserver, error) {
+) (observer, error) {
 	where, err := f.env.forPod(pod, container).findContainerOf(ctx, pod)
 	if err != nil {
 		return nil, err
