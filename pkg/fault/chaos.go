@@ -266,8 +266,5 @@ func shortID(id string) string {
 	if _, rest, ok := strings.Cut(id, "://"); ok {
 		id = rest
 	}
-	if len(id) > 12 {
-		id = id[:12]
-	}
-	return id
+	return id[:min(len(id), 12)]
 }

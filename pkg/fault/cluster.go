@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -35,24 +36,27 @@ func (e Entry) inOtherCluster(cluster string) bool { return e.Cluster != "" && e
 // this ID. A missing journal has none.
 func OpenElsewhere(path, cluster string) (bool, error) {
 	entries, err := OpenIn(path)
-	for _, e := range entries {
-		if e.inOtherCluster(cluster) {
-			return true, nil
-		}
+	if slices.ContainsFunc(entries, func(e Entry) bool { return e.inOtherCluster(cluster) }) {
+		return true, nil
 	}
 	return false, err
 }
 
 // OpenIn returns the open entries of the journal at path, for all clusters. A missing journal has none.
 func OpenIn(path string) ([]Entry, error) {
+	entries, _, err := openFile(path)
+	return entries, err
+}
+
+// openFile is [Open] for the journal at path, which may be missing.
+func openFile(path string) (open []Entry, broken []string, err error) {
 	file, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("opening a journal: %w", err)
+		return nil, nil, fmt.Errorf("opening a journal: %w", err)
 	}
 	defer file.Close()
-	entries, _, err := Open(file)
-	return entries, err
+	return Open(file)
 }

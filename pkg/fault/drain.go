@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -14,7 +15,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/kubectl/pkg/drain"
 
@@ -53,9 +53,8 @@ func (f *NodeDrain) Terminates(p corev1.Pod) bool { return p.Spec.NodeName == f.
 // eviction may be refused for a while.
 func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 	output := &lastMessage{}
-	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	helper := &drain.Helper{
-		Ctx: background, Client: f.Env.Client,
+		Ctx: context.WithoutCancel(ctx), Client: f.Env.Client,
 		IgnoreAllDaemonSets: true, DeleteEmptyDirData: true, // a deleted pod always loses its emptyDir data
 		Force: true, // otherwise a pod without a controller blocks the drain even if it is not evicted
 		Out:   io.Discard, ErrOut: output,
@@ -66,29 +65,27 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 	}
 	pods, err := f.evictable(ctx, helper)
 	if err != nil {
-		stop()
 		return nil, err
 	}
 	permit, err := f.Env.Decide(ctx, Disruption{Pods: pods, Cordons: true})
 	if err != nil {
-		stop()
 		return nil, unavailable(err)
 	}
 	d := &draining{
-		fault: f, pods: pods, output: output, stop: stop, evictionsDone: make(chan struct{}),
+		fault: f, pods: pods, output: output, evictionsDone: make(chan struct{}),
 		ref: Ref{Kind: KindCordon, Name: f.Node},
 	}
 	for _, pod := range pods {
 		if err := f.Env.recordDeletion(ctx, evictTimeout, pod.Name); err != nil {
-			stop()
 			return nil, err
 		}
 	}
 	d.cordon = f.Env.watchCordon(ctx, d.ref)
 	if err := f.Env.cordon(ctx, d.ref); err != nil {
-		stop()
 		return nil, d.cordon.finish(ctx, err)
 	}
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
+	d.stop = stop
 	go func() {
 		defer close(d.evictionsDone)
 		var evictions sync.WaitGroup
@@ -246,14 +243,10 @@ func isDrained(node *corev1.Node, evicted, now []corev1.Pod) (evidence string, o
 	if !node.Spec.Unschedulable {
 		return fmt.Sprintf("node %s is schedulable", node.Name), false
 	}
-	present := map[types.UID]bool{}
-	for _, p := range now {
-		present[p.UID] = true
-	}
 	var gone, left []string
 	for _, p := range evicted {
 		name := fmt.Sprintf("%s/%s (UID %s)", p.Namespace, p.Name, p.UID)
-		if present[p.UID] {
+		if slices.ContainsFunc(now, func(other corev1.Pod) bool { return other.UID == p.UID }) {
 			left = append(left, name)
 		} else {
 			gone = append(gone, name)
@@ -299,4 +292,21 @@ func (w *lastMessage) String() string {
 		return ""
 	}
 	return "; drain output: " + w.text
+}
+
+// checkNoObserverPods returns ErrUnavailable if the pods to be evicted include one of this run's probes, or the pod
+// that runs the suites. That pod predates the run and lacks its label, so it is recognized by the host name.
+func (e *Env) checkNoObserverPods(pods []corev1.Pod) error {
+	host, err := os.Hostname()
+	if err != nil {
+		return fmt.Errorf("determining which pod vaultproof runs in: %w", err)
+	}
+	for _, p := range pods {
+		run, labeled := p.Labels[runLabel]
+		if (labeled && run == e.RunID) || p.Name == host {
+			return fmt.Errorf("%w: pod %s/%s of this run is on node %s and would be evicted too: "+
+				"run it in a different namespace than Vault", ErrUnavailable, p.Namespace, p.Name, p.Spec.NodeName)
+		}
+	}
+	return nil
 }

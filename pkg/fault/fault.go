@@ -207,9 +207,7 @@ func chaosClient(config *rest.Config) (ctrl.Client, error) {
 	return client, nil
 }
 
-func (e *Env) labels() map[string]string {
-	return map[string]string{managedBy: managedByValue, runLabel: e.RunID}
-}
+func (e *Env) labels() map[string]string { return runMarks(e.RunID).Labels }
 
 // readPod reads a pod in Vault's namespace. purpose completes the error, as in "before deleting it".
 func (e *Env) readPod(ctx context.Context, name, purpose string) (*corev1.Pod, error) {

@@ -79,7 +79,7 @@ func CheckHoldExpiry(sidecar string, pods ...corev1.Pod) error {
 				continue
 			}
 			image, _, _ := strings.Cut(c.Image, "@")
-			_, tag, _ := cutLast(image, ":")
+			_, tag, _ := strings.CutLast(image, ":")
 			release, err := version.ParseGeneric(tag)
 			if err != nil || !release.GreaterThan(lastSidecarWithoutExpiry) {
 				return fmt.Errorf("only a sidecar newer than v%s ends the hold of a killed run, and pod %s has %s",
@@ -101,7 +101,7 @@ func releaseHold(ctx context.Context, client kubernetes.Interface, ref Ref, ours
 	undone, err = kube.Restore(ctx, client.CoreV1().Pods(ref.Namespace), ref.Name, kube.FieldChange[*corev1.Pod]{
 		Field: []string{"metadata", "annotations", HoldAnnotation}, Marks: []string{heartbeatAnnotation},
 		State: func(pod *corev1.Pod) kube.FieldState {
-			renewed, _, _ := cutLast(pod.Annotations[heartbeatAnnotation], heartbeatSeparator)
+			renewed, _, _ := strings.CutLast(pod.Annotations[heartbeatAnnotation], heartbeatSeparator)
 			switch hold, held := pod.Annotations[HoldAnnotation]; {
 			case ours(ctx, hold):
 				return kube.Signed

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // saveScript prints the packet filter counters in the network namespace of container $1, which it enters through the
@@ -46,8 +47,9 @@ func hookedDrops(saved string) map[string]uint64 {
 		chain, text string
 		packets     uint64
 	}
+	type jump struct{ from, to string }
 	var dropping []rule
-	jumps := map[string]map[string]bool{}
+	jumps := sets.New[jump]()
 	for line := range strings.Lines(saved) {
 		packets, rest, ok := counters(line)
 		if !ok {
@@ -57,29 +59,21 @@ func hookedDrops(saved string) map[string]uint64 {
 		if len(words) < 2 || words[0] != "-A" {
 			continue
 		}
-		chain, jump := words[1], ""
+		chain, to := words[1], ""
 		if i := slices.Index(words, "-j"); i >= 0 && i+1 < len(words) {
-			jump = words[i+1]
+			to = words[i+1]
 		}
-		if jumps[chain] == nil {
-			jumps[chain] = map[string]bool{}
-		}
-		jumps[chain][jump] = true
-		if jump == "DROP" || jump == "REJECT" { // the latter for partitionBehavior: reject
+		jumps.Insert(jump{chain, to})
+		if to == "DROP" || to == "REJECT" { // the latter for partitionBehavior: reject
 			dropping = append(dropping, rule{chain: chain, text: strings.Join(words[1:], " "), packets: packets})
 		}
 	}
-	hooked := map[string]bool{}
-	for _, direction := range []string{"INPUT", "OUTPUT"} {
-		if jumps[direction]["CHAOS-"+direction] {
-			for chain := range jumps["CHAOS-"+direction] {
-				hooked[chain] = true
-			}
-		}
+	hooked := func(builtIn, chain string) bool {
+		return jumps.HasAll(jump{builtIn, "CHAOS-" + builtIn}, jump{"CHAOS-" + builtIn, chain})
 	}
 	drops := map[string]uint64{}
 	for _, r := range dropping {
-		if hooked[r.chain] {
+		if hooked("INPUT", r.chain) || hooked("OUTPUT", r.chain) {
 			drops[r.text] += r.packets
 		}
 	}

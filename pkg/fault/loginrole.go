@@ -102,7 +102,7 @@ func mayRemoveLoginRole(ctx context.Context, admin *api.Client, role string, mou
 }
 
 // loginAccountMarks accepts the ID of any run, because runs reuse the ServiceAccount.
-var loginAccountMarks = kube.Marks{Labels: map[string]string{managedBy: managedByValue, runLabel: ""}}
+var loginAccountMarks = runMarks("")
 
 // createLoginAccount reuses the ServiceAccount of a killed run whose journal was lost.
 func (e *Env) createLoginAccount(ctx context.Context) error {

@@ -118,7 +118,7 @@ func (s *processStopped) Witness(ctx context.Context) (Witness, error) {
 func allStopped(stats string) (evidence string, ok bool) {
 	var stopped []string
 	for line := range strings.Lines(stats) {
-		name, rest, found := cutLast(line, ")")
+		name, rest, found := strings.CutLast(line, ")") // a program name may contain any character
 		fields := strings.Fields(rest)
 		if !found || len(fields) == 0 {
 			continue
@@ -135,13 +135,4 @@ func allStopped(stats string) (evidence string, ok bool) {
 		return "no stopped process was found", false
 	}
 	return fmt.Sprintf("the kernel reports process %s in state T (stopped)", strings.Join(stopped, ", ")), true
-}
-
-// cutLast cuts at the last separator, because a program name may contain any character.
-func cutLast(text, separator string) (before, after string, found bool) {
-	i := strings.LastIndex(text, separator)
-	if i < 0 {
-		return text, "", false
-	}
-	return text[:i], text[i+len(separator):], true
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -192,15 +190,7 @@ func (r *recovery) journals(ctx context.Context, dir string) error {
 
 // journal undoes the open entries of one journal, and reports whether it has any for another cluster.
 func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, err error) {
-	file, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("opening a journal: %w", err)
-	}
-	entries, broken, err := Open(file)
-	file.Close()
+	entries, broken, err := openFile(path)
 	if len(broken) > 0 {
 		slog.Warn("a fault journal has unreadable lines", "journal", path, "broken", broken)
 	}

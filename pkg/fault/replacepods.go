@@ -123,8 +123,7 @@ func (e *Env) inEffect(ctx context.Context, object ctrl.Object, pod *corev1.Pod)
 	cut, ok := object.(*v1alpha1.NetworkChaos)
 	running := slices.IndexFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil })
 	if ok && cut.Spec.Action == v1alpha1.PartitionAction && running >= 0 {
-		podEnv := *e // all containers of a pod share its network
-		podEnv.Namespace, podEnv.Container = pod.Namespace, pod.Status.ContainerStatuses[running].Name
+		podEnv := e.forPod(pod, pod.Status.ContainerStatuses[running].Name) // all containers of a pod share its network
 		if drops, err := podEnv.drops(ctx, pod); err == nil {
 			return len(drops) > 0
 		}

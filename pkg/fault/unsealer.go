@@ -159,9 +159,7 @@ func (u *Unsealer) restartedByRun(ctx context.Context, pod *corev1.Pod, status c
 
 // neverReady reports whether a container's readiness probe shows that it has been sealed since it started.
 func (u *Unsealer) neverReady(pod *corev1.Pod, status corev1.ContainerStatus) bool {
-	probed := slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
-		return c.Name == status.Name && c.ReadinessProbe != nil
-	})
+	probed := kube.Container(pod.Spec, status.Name).ReadinessProbe != nil
 	running := status.State.Running
 	return probed && running != nil && !status.Ready && u.downBy(pod, running.StartedAt.Add(readinessLag))
 }

@@ -192,10 +192,8 @@ func (f *Chaos) prepareStress(
 	if err != nil {
 		return nil, err
 	}
-	limited := slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
-		return c.Name == container && !c.Resources.Limits.Memory().IsZero()
-	})
-	if stressesMemory(spec) && !limited {
+	limits := kube.Container(pod.Spec, container).Resources.Limits
+	if stressesMemory(spec) && limits.Memory().IsZero() {
 		return nil, fmt.Errorf("%w: container %s of pod %s has no memory limit, so the stress could exhaust the memory "+
 			"of node %s: set a limit, or use only stressors.cpu", ErrUnavailable, container, pod.Name, where.node)
 	}

@@ -21,24 +21,17 @@ type DataHolder interface {
 // checkDataSurvives verifies that Vault's data survives a fault. It returns fault.ErrUnavailable if the data does not outlive the
 // pods, unless a Raft majority keeps running and can restore it. A fault that does not declare what it terminates
 // counts as terminating every pod.
-func checkDataSurvives(ctx context.Context, v DataHolder, traits func(context.Context) (target.Traits, error), f fault.Fault) error {
+func checkDataSurvives(ctx context.Context, v DataHolder, traits target.Traits, f fault.Fault) error {
 	pods, err := v.Pods(ctx)
 	if err != nil {
 		return err
 	}
 	_, undeclared := declarations(f)
 	spared := len(slices.DeleteFunc(slices.Clone(pods), mayTerminate(f)))
-	if spared == len(pods) {
+	if spared == len(pods) || traits.Raft() && 2*spared > len(pods) {
 		return nil
 	}
-	known, err := traits(ctx)
-	if err != nil {
-		return err
-	}
-	if known.Raft() && 2*spared > len(pods) {
-		return nil
-	}
-	why, err := v.DataLossReason(ctx, known, pods)
+	why, err := v.DataLossReason(ctx, traits, pods)
 	if errors.Is(err, target.ErrDataUnseen) {
 		why = err.Error()
 	} else if err != nil {

@@ -114,7 +114,7 @@ func (t *Trial) choose(ctx context.Context, o *Outcome) error {
 
 // CheckData returns fault.ErrUnavailable if a fault could destroy Vault's data, or make autopilot remove a Raft peer.
 func CheckData(ctx context.Context, v DataHolder, traits target.Traits, f fault.Fault) error {
-	err := checkDataSurvives(ctx, v, func(context.Context) (target.Traits, error) { return traits, nil }, f)
+	err := checkDataSurvives(ctx, v, traits, f)
 	if err == nil {
 		err = checkDuration(ctx, v, traits, f)
 	}

@@ -181,3 +181,15 @@ func AwaitRouting(ctx context.Context, log *timeline.Log) report.Promise {
 
 // RoutingTimeout limits AwaitRouting, for a Vault whose bounds are longer.
 const RoutingTimeout = 2 * time.Minute
+
+// Intervals converts a trial's outages to the value of [report.Fault.Outages].
+func Intervals(outages []probe.Window) *[]report.Interval {
+	if len(outages) == 0 {
+		return nil
+	}
+	var intervals []report.Interval
+	for _, w := range outages {
+		intervals = append(intervals, report.Interval{Start: w.Start, End: w.End})
+	}
+	return &intervals
+}

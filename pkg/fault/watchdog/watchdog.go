@@ -137,9 +137,7 @@ func (w *Watchdog) Stop(ctx context.Context) error {
 func namespaceOf(t *target.Target) string { return cmp.Or(t.HelperNamespace(), target.SystemNamespace) }
 
 func (w *Watchdog) pod(account string, change Change) *corev1.Pod {
-	security := &corev1.PodSecurityContext{
-		RunAsNonRoot: new(true), SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
-	}
+	security := kube.RestrictedPod(nil)
 	if !w.helpers.Placement.AssignsUsers {
 		security.RunAsUser, security.RunAsGroup = new(int64(100)), new(int64(1000)) // as in Vault's image
 	}
