@@ -3,6 +3,7 @@ package probe
 import (
 	"maps"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -80,19 +81,17 @@ type roleEntry struct {
 // roleLogs returns the states of all pods, by name.
 func roleLogs(events []timeline.Event) map[string]roleLog {
 	logs := map[string]roleLog{}
-	for _, e := range events {
-		if e.Kind == timeline.Leader {
-			logs[e.Subject] = append(logs[e.Subject], roleEntry{e.At, e.Value})
-		}
+	for _, e := range timeline.OfKind(events, timeline.Leader) {
+		logs[e.Subject] = append(logs[e.Subject], roleEntry{e.At, e.Value})
 	}
-	for _, g := range gapsIn(events) {
-		log := logs[g.pod]
+	for _, gap := range timeline.OfKind(events, timeline.Gap) {
+		log, from, to := logs[gap.Subject], gap.At, gap.End()
 		// The state at the end of the gap holds from there on.
-		after := log.at(g.to)
-		log = slices.DeleteFunc(log, func(w roleEntry) bool { return !w.at.Before(g.from) && !w.at.After(g.to) })
-		log = append(log, roleEntry{g.from, unknown}, roleEntry{g.to, after})
+		after := log.at(to)
+		log = slices.DeleteFunc(log, func(w roleEntry) bool { return !w.at.Before(from) && !w.at.After(to) })
+		log = append(log, roleEntry{from, unknown}, roleEntry{to, after})
 		slices.SortStableFunc(log, func(a, b roleEntry) int { return a.at.Compare(b.at) })
-		logs[g.pod] = log
+		logs[gap.Subject] = log
 	}
 	return logs
 }
@@ -108,13 +107,7 @@ func (w roleLog) at(at time.Time) string {
 
 // after returns the index of the first entry after an instant.
 func (w roleLog) after(at time.Time) int {
-	next, _ := slices.BinarySearchFunc(w, at, func(one roleEntry, at time.Time) int {
-		if one.at.After(at) {
-			return 1
-		}
-		return -1
-	})
-	return next
+	return sort.Search(len(w), func(i int) bool { return w[i].at.After(at) })
 }
 
 // between returns the distinct states of the pod between from and to, beginning with its state at from.

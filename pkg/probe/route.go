@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
@@ -60,22 +62,27 @@ type Answer struct {
 func Route(events []timeline.Event, service string, from, to time.Time) Routing {
 	events = slices.Clone(events)
 	timeline.Sort(events)
-	moments := momentsIn(events, service, from, to)
 	var r Routing
-	for _, m := range moments {
-		length := m.to.Sub(m.from)
-		active := m.active()
-		switch unknown := m.unknown(); {
+	now := moment{reported: map[string]string{}, labelled: sets.New[string](), blind: map[string]time.Time{}}
+	pending, cuts := events, changesIn(events, from, to)
+	for i, at := range cuts[:len(cuts)-1] {
+		for len(pending) > 0 && !pending[0].At.After(at) {
+			now.take(pending[0], service)
+			pending = pending[1:]
+		}
+		maps.DeleteFunc(now.blind, func(_ string, until time.Time) bool { return !until.After(at) })
+		length, active := cuts[i+1].Sub(at), now.active()
+		switch {
 		case len(active) >= 2:
 			r.Two += length
-		case unknown:
+		case now.unknown():
 			r.Unknown += length
 		case len(active) == 1:
 			r.One += length
-			if !slices.Equal(m.endpoints, active) {
+			if !slices.Equal(now.endpoints, active) {
 				r.Astray += length
 			}
-			if !slices.Equal(m.labelled, active) {
+			if !slices.Equal(sets.List(now.labelled), active) {
 				r.Mislabelled += length
 			}
 		default:
@@ -86,20 +93,19 @@ func Route(events []timeline.Event, service string, from, to time.Time) Routing 
 	return r
 }
 
-// moment is an interval [from, to) in which nothing changed.
+// moment is the state between two changes.
 type moment struct {
-	from, to  time.Time
-	reported  map[string]string // by pod
-	blind     map[string]bool   // pods in an unknown state
-	endpoints []string          // of the Service, sorted
-	labelled  []string          // pods with vault-active=true, sorted
+	reported  map[string]string    // by pod
+	blind     map[string]time.Time // the pods in an unknown state, and when their gaps end
+	endpoints []string             // of the Service, sorted
+	labelled  sets.Set[string]     // pods with vault-active=true
 }
 
 // active returns the pods known to be active.
 func (m moment) active() []string {
 	var pods []string
 	for _, pod := range slices.Sorted(maps.Keys(m.reported)) {
-		if m.reported[pod] == "active" && !m.blind[pod] {
+		if m.reported[pod] == "active" && m.blind[pod].IsZero() {
 			pods = append(pods, pod)
 		}
 	}
@@ -109,80 +115,34 @@ func (m moment) active() []string {
 // unknown reports whether a pod in an unknown state may have been active.
 func (m moment) unknown() bool { return len(m.reported) == 0 || len(m.blind) > 0 }
 
-// momentsIn splits a span at every change.
-func momentsIn(events []timeline.Event, service string, from, to time.Time) []moment {
-	gaps := gapsIn(events)
-	cuts := []time.Time{from}
+// changesIn returns the ends of a span and the times of all changes in it, in order.
+func changesIn(events []timeline.Event, from, to time.Time) []time.Time {
+	var cuts []time.Time
 	for _, e := range events {
-		if e.At.After(from) && e.At.Before(to) && e.Kind != timeline.Operation {
+		if e.Kind != timeline.Operation {
 			cuts = append(cuts, e.At)
 		}
-	}
-	for _, g := range gaps {
-		if g.to.After(from) && g.to.Before(to) {
-			cuts = append(cuts, g.to)
+		if e.Kind == timeline.Gap {
+			cuts = append(cuts, e.End())
 		}
 	}
-	cuts = append(cuts, to)
-	slices.SortFunc(cuts, time.Time.Compare)
-	var moments []moment
-	now := moment{reported: map[string]string{}}
-	labels := map[string]bool{}
-	next, open := 0, 0 // the first unprocessed event and gap
-	var blind []gap
-	for i, at := range cuts[:len(cuts)-1] {
-		if !at.Before(cuts[i+1]) {
-			continue // two changes at once
-		}
-		for ; next < len(events) && !events[next].At.After(at); next++ {
-			now.take(events[next], service, labels)
-		}
-		for ; open < len(gaps) && !gaps[open].from.After(at); open++ {
-			blind = append(blind, gaps[open])
-		}
-		blind = slices.DeleteFunc(blind, func(g gap) bool { return !g.to.After(at) })
-		m := now
-		m.from, m.to, m.reported, m.blind = at, cuts[i+1], maps.Clone(now.reported), map[string]bool{}
-		for _, g := range blind {
-			m.blind[g.pod] = true
-		}
-		moments = append(moments, m)
-	}
-	return moments
+	cuts = slices.DeleteFunc(cuts, func(at time.Time) bool { return !at.After(from) || !at.Before(to) })
+	return slices.SortedFunc(slices.Values(append(cuts, from, to)), time.Time.Compare)
 }
 
 // take applies an event to the state.
-func (m *moment) take(e timeline.Event, service string, labels map[string]bool) {
+func (m *moment) take(e timeline.Event, service string) {
 	switch {
 	case e.Kind == timeline.Leader:
 		m.reported[e.Subject] = e.Value
 	case e.Kind == timeline.Endpoints && e.Subject == service:
 		m.endpoints = strings.FieldsFunc(e.Value, func(c rune) bool { return c == ',' })
 		slices.Sort(m.endpoints)
+	case e.Kind == timeline.Label && e.Value == "true":
+		m.labelled.Insert(e.Subject)
 	case e.Kind == timeline.Label:
-		labels[e.Subject] = e.Value == "true"
-		m.labelled = nil
-		for _, pod := range slices.Sorted(maps.Keys(labels)) {
-			if labels[pod] {
-				m.labelled = append(m.labelled, pod)
-			}
-		}
+		m.labelled.Delete(e.Subject)
+	case e.Kind == timeline.Gap:
+		m.blind[e.Subject] = timeline.Later(m.blind[e.Subject], e.End())
 	}
-}
-
-// gap is an interval in which it is unknown whether a pod was active.
-type gap struct {
-	pod      string
-	from, to time.Time
-}
-
-// gapsIn returns the gaps, ordered by start time.
-func gapsIn(events []timeline.Event) []gap {
-	var gaps []gap
-	for _, e := range events {
-		if e.Kind == timeline.Gap {
-			gaps = append(gaps, gap{e.Subject, e.At, e.End()})
-		}
-	}
-	return gaps
 }

@@ -142,10 +142,7 @@ func stableSince(events []timeline.Event, now time.Time) time.Time {
 func checkStable(events []timeline.Event, span timeline.Span, active string) error {
 	roles := map[string]string{}
 	leader := ""
-	for _, e := range events {
-		if e.Kind != timeline.Leader {
-			continue
-		}
+	for _, e := range timeline.OfKind(events, timeline.Leader) {
 		roles[e.Subject] = e.Value
 		if e.Value == "active" {
 			leader = e.Subject

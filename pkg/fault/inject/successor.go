@@ -18,13 +18,11 @@ func LeadersAround(events []timeline.Event, at time.Time, active string) (before
 
 // Elections is [LeadersAround] with the winner of every election since the fault, in order.
 func Elections(events []timeline.Event, at time.Time, active string) (before string, elected []string) {
-	events = slices.DeleteFunc(slices.Clone(events), func(e timeline.Event) bool { return e.Kind != timeline.Leader })
-	timeline.Sort(events)
 	var leaders []string // the pods that have not reported the end of their leadership
 	if active != "" {
 		leaders = append(leaders, active)
 	}
-	for _, e := range events {
+	for _, e := range timeline.OfKind(events, timeline.Leader) {
 		injected := !e.At.Before(at)
 		switch {
 		case !injected && active != "":

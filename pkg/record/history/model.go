@@ -21,7 +21,6 @@ type answer struct {
 	known   bool // false for a write of unknown outcome
 	version int
 	value   string // what was read
-	pod     string
 }
 
 // registerAt returns the sequential specification of one KV v2 key written with check-and-set, starting at the given
@@ -92,14 +91,14 @@ func operations(ops []Op) []porcupine.Operation {
 			ClientId: rows[i],
 			Input:    call{kind: op.Kind, cas: op.CAS},
 			Call:     op.Call,
-			Output:   answer{known: op.Outcome == OK, version: op.Version, pod: op.Pod},
+			Output:   answer{known: op.Outcome == OK, version: op.Version},
 			Return:   op.Return,
 			Metadata: op.Pod,
 		}
 		if op.Kind == Write {
 			out[i].Input = call{kind: op.Kind, value: op.Value, cas: op.CAS}
 		} else {
-			out[i].Output = answer{known: true, version: op.Version, value: op.Value, pod: op.Pod}
+			out[i].Output = answer{known: true, version: op.Version, value: op.Value}
 		}
 	}
 	return out

@@ -75,7 +75,7 @@ func backward(events []timeline.Event, kind timeline.Kind, text string) (found [
 		at     int64
 	}
 	last := map[string]height{}
-	for _, e := range inOrder(events, kind) {
+	for _, e := range timeline.OfKind(events, kind) {
 		n, err := strconv.ParseUint(e.Value, 10, 64)
 		if err != nil {
 			continue
@@ -91,16 +91,4 @@ func backward(events []timeline.Event, kind timeline.Kind, text string) (found [
 		last[e.Subject] = now
 	}
 	return sortAnomalies(found), seen
-}
-
-// inOrder returns the events of a kind, sorted by time.
-func inOrder(events []timeline.Event, kind timeline.Kind) []timeline.Event {
-	var own []timeline.Event
-	for _, e := range events {
-		if e.Kind == kind {
-			own = append(own, e)
-		}
-	}
-	timeline.Sort(own)
-	return own
 }

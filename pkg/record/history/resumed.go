@@ -25,7 +25,7 @@ type freeze struct {
 
 func freezesIn(events []timeline.Event) []freeze {
 	var all []freeze
-	for _, e := range inOrder(events, timeline.Fault) {
+	for _, e := range timeline.OfKind(events, timeline.Fault) {
 		switch pod, frozen := strings.CutPrefix(e.Detail, freezePrefix); {
 		case frozen && e.Value == "injected":
 			all = append(all, freeze{pod, e.At.UnixNano(), math.MaxInt64})

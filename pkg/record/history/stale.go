@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
+	"sort"
 
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
@@ -53,13 +53,8 @@ type roles map[string][]timeline.Event
 
 func rolesIn(events []timeline.Event) roles {
 	r := roles{}
-	for _, e := range events {
-		if e.Kind == timeline.Leader {
-			r[e.Subject] = append(r[e.Subject], e)
-		}
-	}
-	for _, log := range r {
-		timeline.Sort(log)
+	for _, e := range timeline.OfKind(events, timeline.Leader) {
+		r[e.Subject] = append(r[e.Subject], e)
 	}
 	return r
 }
@@ -67,12 +62,7 @@ func rolesIn(events []timeline.Event) roles {
 // last returns the last state that a pod had reported by a history timestamp.
 func (r roles) last(pod string, ns int64) (timeline.Event, bool) {
 	log := r[pod]
-	after, _ := slices.BinarySearchFunc(log, instant(ns), func(e timeline.Event, at time.Time) int {
-		if e.At.After(at) {
-			return 1
-		}
-		return -1
-	})
+	after := sort.Search(len(log), func(i int) bool { return log[i].At.After(instant(ns)) })
 	if after == 0 {
 		return timeline.Event{}, false
 	}

@@ -10,10 +10,7 @@ import (
 // as kind nodes do.
 func MeanContention(events []Event, from, to time.Time) float64 {
 	sum, n := 0.0, 0
-	for _, e := range Between(events, from, to) {
-		if e.Kind != Contention {
-			continue
-		}
+	for _, e := range OfKind(Between(events, from, to), Contention) {
 		if slowdown, err := strconv.ParseFloat(e.Value, 64); err == nil {
 			sum, n = sum+slowdown, n+1
 		}

@@ -103,11 +103,6 @@ func (l *Log) Operations(from, to time.Time) int {
 	return n
 }
 
-// Between returns a sorted copy of the events at or after from and before to.
-func (l *Log) Between(from, to time.Time) []Event {
-	return Between(l.Events(), from, to)
-}
-
 // Close ends the log and closes the stream if it can be closed. It returns
 // the first error of writing or closing. Closing twice is harmless.
 func (l *Log) Close() error {

@@ -106,6 +106,18 @@ func Between(events []Event, from, to time.Time) []Event {
 	return within
 }
 
+// OfKind returns the events of a kind, sorted by time.
+func OfKind(events []Event, kind Kind) []Event {
+	var own []Event
+	for _, e := range events {
+		if e.Kind == kind {
+			own = append(own, e)
+		}
+	}
+	Sort(own)
+	return own
+}
+
 // Subjects returns the sorted subjects of the events of a kind.
 func Subjects(events []Event, kind Kind) []string {
 	var names []string

@@ -74,7 +74,7 @@ func TestBetween(t *testing.T) {
 	for _, ms := range []int{30, 10, 20, 40} {
 		log.Append(Event{At: at(ms)})
 	}
-	got := log.Between(at(20), at(40))
+	got := Between(log.Events(), at(20), at(40))
 	if len(got) != 2 || !got[0].At.Equal(at(20)) || !got[1].At.Equal(at(30)) {
 		t.Errorf("between 20 and 40: %v", got)
 	}

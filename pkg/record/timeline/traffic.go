@@ -47,14 +47,14 @@ func CheckTraffic(events []Event, span Span, rate float64) error {
 			continue
 		}
 		length := part.to.Sub(part.from)
-		got := len(dueIn(events, part.from, part.to))
+		due := dueIn(events, part.from, part.to)
 		want := max(minOperations, int(rate*length.Seconds()*trafficFloor))
-		if got < want {
+		if len(due) < want {
 			problems = append(problems, fmt.Errorf("%w: %d operations in the %s %s, want at least %d",
-				ErrTraffic, got, length.Round(time.Millisecond), part.name, want))
+				ErrTraffic, len(due), length.Round(time.Millisecond), part.name, want))
 			continue
 		}
-		if ratio := healthBy(events, part.from, part.to); part.from.Equal(span.Start) && ratio < healthFloor {
+		if ratio := healthBy(due, part.to); part.from.Equal(span.Start) && ratio < healthFloor {
 			problems = append(problems, fmt.Errorf("%w: only %.1f %% of the operations before the fault succeeded, want at least %.0f %%",
 				ErrTraffic, 100*ratio, 100*healthFloor))
 		}
@@ -62,11 +62,11 @@ func CheckTraffic(events []Event, span Span, rate float64) error {
 	return errors.Join(problems...)
 }
 
-// healthBy returns the success ratio of the operations that were due since from and had ended no later than by.
+// healthBy returns the success ratio of the operations that had ended no later than by.
 // Operations still in flight when a fault hit are excluded, because the fault may have made them fail.
-func healthBy(events []Event, from, by time.Time) float64 {
+func healthBy(ops []Event, by time.Time) float64 {
 	ended, good := 0, 0
-	for _, op := range dueIn(events, from, by) {
+	for _, op := range ops {
 		if op.End().After(by) {
 			continue
 		}
