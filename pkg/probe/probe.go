@@ -5,7 +5,7 @@
 // Not intended for use outside vaultproof.
 //
 // Outages are measured by register operations through the Service. Other kinds of operations (Mix), other routes
-// (DirectRoute, Outside) and additional probers (Fleet) run concurrently. Operations returns all of them, and Latency
+// (DirectRoute, Outside) and additional probers (Fleet) run concurrently. Operations returns all of them, and Latencies
 // measures each series separately.
 package probe
 

@@ -49,9 +49,7 @@ func (t *checkTrial) measure(ctx context.Context, o inject.Outcome) {
 	add("failed_operations_total", float64(*record.FailedRequests))
 	add("operations_total", float64(o.Requests.Total))
 	for _, a := range r.Traffic.Latencies(o.Span) {
-		if a.During.Count > 0 {
-			add(fmt.Sprintf("%s_%s_p99_ms", a.Series.Kind, a.Series.Route), math.Round(a.During.P99))
-		}
+		add(fmt.Sprintf("%s_%s_p99_ms", a.Series.Kind, a.Series.Route), math.Round(a.P99))
 	}
 	for what, value := range probe.Route(res.Events, r.Target.ActiveService, res.At, res.End).Measurements() {
 		add(what, value)
