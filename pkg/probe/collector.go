@@ -63,7 +63,6 @@ type collector struct {
 	clock clock                 // initial comparison; used for the entire history
 	now   atomic.Pointer[clock] // latest comparison; used for the timeline
 	log   *timeline.Log         // nil if there is no timeline and no pod is sampled
-	slog  *slog.Logger
 	// oneKeyIn retains the operations on one in this many keys; 0 retains all.
 	oneKeyIn uint32
 	// lastReturn is when the last stored record ended, in the prober's time.
@@ -103,8 +102,8 @@ func newListState() *listState {
 	return &listState{lastRead: time.Now(), wanted: make(chan chan struct{})}
 }
 
-func newCollector(l *link, c clock, log *timeline.Log, logger *slog.Logger) *collector {
-	p := &collector{link: l, clock: c, log: log, slog: logger, draining: make(chan struct{}), lists: map[string]*listState{
+func newCollector(l *link, c clock, log *timeline.Log) *collector {
+	p := &collector{link: l, clock: c, log: log, draining: make(chan struct{}), lists: map[string]*listState{
 		wire.PathRecords: newListState(), wire.PathSamples: newListState(),
 	}}
 	p.now.Store(&c)
@@ -279,7 +278,7 @@ func (p *collector) note(ctx context.Context, path string, dropped int64, err er
 	list := p.lists[path]
 	if err != nil {
 		if list.failure == nil {
-			p.slog.Debug("prober unreachable", "list", path, "error", err.Error())
+			slog.Debug("prober unreachable", "list", path, "error", err.Error())
 		}
 		list.failure = err
 		return

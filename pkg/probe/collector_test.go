@@ -1,7 +1,6 @@
 package probe
 
 import (
-	"log/slog"
 	"testing"
 	"time"
 
@@ -11,7 +10,7 @@ import (
 // The collector follows a drifting clock and ignores an imprecise comparison.
 func TestClockDriftIsCorrected(t *testing.T) {
 	start := clock{base: instant(0), remote: 1_000_000_000, uncertainty: time.Millisecond}
-	p := newCollector(nil, start, timeline.New(nil), slog.Default())
+	p := newCollector(nil, start, timeline.New(nil))
 	at := func(want float64, why string) {
 		t.Helper()
 		if got := p.at(61_000_000_000); !got.Equal(instant(want)) {

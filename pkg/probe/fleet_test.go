@@ -56,7 +56,6 @@ func TestAFleetSharesTheLoad(t *testing.T) {
 	defer vault.Close()
 	opts := every(Options{
 		RunID: "run-1", Address: vault.URL, CA: vault.CA(), ServerName: fakevault.ServerName, Token: fakevault.Token,
-		Logger: slog.New(slog.DiscardHandler),
 	}).withDefaults()
 	opts.Log, opts.Rate, opts.Image = nil, 300, DefaultImage
 	client := cluster(runningStatus)

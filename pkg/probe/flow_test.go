@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"io"
-	"log/slog"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -37,7 +36,7 @@ func TestFlowFetchesResultsBetweenPolls(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		lists := &emptyLists{}
-		p := &Prober{collector: newCollector(&link{http: &http.Client{Transport: lists}}, clock{}, timeline.New(nil), slog.New(slog.DiscardHandler))}
+		p := &Prober{collector: newCollector(&link{http: &http.Client{Transport: lists}}, clock{}, timeline.New(nil))}
 		go p.collector.records(ctx)
 		go p.collector.samples(ctx)
 		synctest.Wait()

@@ -16,8 +16,6 @@ type Hit struct {
 	At, Until time.Time
 	// Active is the pod that was active at the time of the fault.
 	Active string
-	// Pod is the pod that is expected to unseal; empty means Active.
-	Pod string
 	// Service is the Service that routes to the active pod; empty means
 	// vault-active.
 	Service string
@@ -36,7 +34,6 @@ type Hit struct {
 //   - unsealed: the pod that was hit is unsealed again.
 func Phases(events []timeline.Event, hit Hit) report.Phases {
 	hit.Service = cmp.Or(hit.Service, "vault-active")
-	hit.Pod = cmp.Or(hit.Pod, hit.Active)
 	events = slices.Clone(events)
 	timeline.Sort(events)
 	if !hit.Until.IsZero() {
@@ -124,7 +121,7 @@ func detected(events []timeline.Event, hit Hit) time.Time {
 func unsealed(events []timeline.Event, hit Hit) (at time.Time) {
 	was := false // its previous state was another one
 	for _, e := range events {
-		if e.Kind != timeline.Seal || e.Subject != hit.Pod || e.At.Before(hit.At) {
+		if e.Kind != timeline.Seal || e.Subject != hit.Active || e.At.Before(hit.At) {
 			continue
 		}
 		if e.Value == "unsealed" && was {

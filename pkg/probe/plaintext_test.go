@@ -2,7 +2,6 @@ package probe
 
 import (
 	"encoding/pem"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -91,7 +90,7 @@ func TestAnOlderProberIsRefusedWithTheImageToUse(t *testing.T) {
 		}))
 		defer old.Close()
 		p := &Prober{
-			opts: Options{Image: "registry.test/prober:v0.1.0", Logger: slog.New(slog.DiscardHandler)},
+			opts: Options{Image: "registry.test/prober:v0.1.0"},
 			link: newLink(reach(old.Listener.Addr().String()), func() {}),
 		}
 		defer p.link.close()

@@ -41,12 +41,7 @@ const (
 )
 
 // Ingress is a proxy in front of Vault: an Ingress, a Gateway or a Route.
-type Ingress struct {
-	// Address is the base URL that clients use, and Via the host:port to connect to.
-	Address, Via string
-	// CA is trusted in addition to the prober's root certificates. It is in PEM format.
-	CA []byte
-}
+type Ingress = wire.Ingress
 
 // Options configure a prober.
 type Options struct {
@@ -97,9 +92,6 @@ type Options struct {
 	Timeout time.Duration
 	// DialTimeout is how long it waits for a connection; 0 means 500 ms.
 	DialTimeout time.Duration
-	// FreshConnections opens a connection for each operation, instead of
-	// keeping a pool of them.
-	FreshConnections bool
 	// Seed determines which keys are read.
 	Seed uint64
 
@@ -109,18 +101,9 @@ type Options struct {
 	PodPort int
 	// PodDomain, if set, makes requests to a pod name the host POD.PodDomain, as a service mesh requires.
 	PodDomain string
-	// SampleEvery is the longest interval between two samples of whether a pod is active, in a failover; 0 means 50 ms.
-	// It is five times as long in a steady cluster. The interval
-	// drops to 10 ms if responses arrive within 0.4 ms. It is the resolution of Route for pod states; the resolution
-	// for responding pods is the load's interval, 10 ms at 100 operations per second. With an entire cluster on two
-	// cores, where a response takes about 2 ms, sampling three pods every 10 ms used a third of a core and made
-	// failovers longer.
-	SampleEvery time.Duration
 
 	// Log receives every operation and every change. It is required.
 	Log *timeline.Log
-	// Logger receives diagnostics; nil means slog.Default.
-	Logger *slog.Logger
 
 	// Set for members of a fleet: the prefix of the key names, the lowest client number, and the ratio of all keys to
 	// retained keys (0 retains all).
@@ -157,7 +140,6 @@ func (o Options) withDefaults() Options {
 	if u, err := url.Parse(o.Address); err == nil && o.ServerName == "" {
 		o.ServerName = u.Hostname()
 	}
-	o.Logger = cmp.Or(o.Logger, slog.Default())
 	return o
 }
 
@@ -177,12 +159,8 @@ func (o Options) toWire() (wire.Config, error) {
 		Name: o.name, FirstClient: o.firstClient,
 		Rate: registers, Streams: slices.Concat(streams, o.directStreams(), o.logins()),
 		WriteShare: o.WriteShare, Keys: o.Keys, Timeout: o.Timeout, DialTimeout: o.DialTimeout,
-		FreshConnections: o.FreshConnections, Seed: o.Seed, Pods: o.Pods, SamplePort: o.PodPort, SampleEvery: o.SampleEvery,
-		PodDomain: o.PodDomain,
+		Seed: o.Seed, Pods: o.Pods, SamplePort: o.PodPort, PodDomain: o.PodDomain, Ingress: o.Ingress,
 	}.WithDefaults()
-	if o.Ingress != nil {
-		cfg.Ingress = &wire.Ingress{Address: o.Ingress.Address, Via: o.Ingress.Via, CAPEM: o.Ingress.CA}
-	}
 	if o.RunID == "" {
 		return cfg, errors.New("the run ID is missing")
 	}
@@ -263,10 +241,10 @@ func (p *Prober) begin(ctx context.Context, cfg wire.Config) error {
 		}
 		return fmt.Errorf("starting the prober %s: %w", p.pod, err)
 	}
-	p.opts.Logger.Info("prober started", "pod", p.pod, "rate", cfg.Rate, "clockError", clock.uncertainty)
+	slog.Info("prober started", "pod", p.pod, "rate", cfg.Rate, "clockError", clock.uncertainty)
 	runCtx, halt := context.WithCancel(context.WithoutCancel(ctx))
 	p.halt = halt
-	p.collector = newCollector(p.link, clock, p.opts.Log, p.opts.Logger)
+	p.collector = newCollector(p.link, clock, p.opts.Log)
 	p.collector.oneKeyIn = p.opts.oneKeyIn
 	p.done.Go(func() { p.collector.records(runCtx) })
 	p.done.Go(func() { p.collector.samples(runCtx) })

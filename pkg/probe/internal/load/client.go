@@ -77,7 +77,6 @@ func newClient(cfg wire.Config, s wire.Stream) (*client, error) {
 			CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384},
 		},
 		HandshakeTimeout: cfg.Timeout,
-		Fresh:            cfg.FreshConnections,
 	}
 	root := path.Join("/", base.Path, "v1") + "/"
 	c := &client{

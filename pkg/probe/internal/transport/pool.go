@@ -61,14 +61,12 @@ func (t *Transport) take(req *http.Request) (*conn, error) {
 
 // open opens a connection for w, if w is still waiting when its turn comes.
 func (t *Transport) open(ctx context.Context, h *host, w *want, to *url.URL) {
-	if !t.Fresh {
-		h.pause <- struct{}{}
-		if t.over(w) {
-			<-h.pause
-			return
-		}
-		time.AfterFunc(dialInterval, func() { <-h.pause })
+	h.pause <- struct{}{}
+	if t.over(w) {
+		<-h.pause
+		return
 	}
+	time.AfterFunc(dialInterval, func() { <-h.pause })
 	c, err := t.connect(ctx, to)
 	if err != nil {
 		t.deliver(w, offer{err: err})

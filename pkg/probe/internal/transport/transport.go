@@ -37,8 +37,6 @@ type Transport struct {
 	TLS *tls.Config
 	// HandshakeTimeout bounds the TLS handshake.
 	HandshakeTimeout time.Duration
-	// Fresh sends every request on a new connection.
-	Fresh bool
 
 	mu    sync.Mutex
 	hosts map[string]*host // by scheme and authority
@@ -57,7 +55,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		resp, err := c.exchange(req)
 		if err == nil {
-			if t.Fresh || resp.Close {
+			if resp.Close {
 				c.close()
 			} else {
 				c.reused = true

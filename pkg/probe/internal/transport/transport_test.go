@@ -70,15 +70,6 @@ func TestAConnectionIsKept(t *testing.T) {
 	if n := w.dials.Load(); n != 1 {
 		t.Errorf("three requests opened %d connections", n)
 	}
-	w.Fresh = true
-	for range 2 {
-		if _, err := w.send(t.Context(), "GET", "/"); err != nil {
-			t.Error(err)
-		}
-	}
-	if n := w.dials.Load(); n != 2 { // the first request reused the existing connection
-		t.Errorf("two more, each on a connection of its own, made it %d connections", n)
-	}
 }
 
 func TestTLSIsVerified(t *testing.T) {

@@ -16,8 +16,8 @@ type Ingress struct {
 	Address string `json:"address"`
 	// Via is the host:port to connect to.
 	Via string `json:"via"`
-	// CAPEM is trusted in addition to the system's root certificates.
-	CAPEM []byte `json:"caPem,omitempty"`
+	// CA is trusted in addition to the system's root certificates. It is in PEM format.
+	CA []byte `json:"caPem,omitempty"`
 }
 
 // Roots returns the certificates that the proxy's certificate is verified with.
@@ -26,7 +26,7 @@ func (i Ingress) Roots() *x509.CertPool {
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	roots.AppendCertsFromPEM(i.CAPEM)
+	roots.AppendCertsFromPEM(i.CA)
 	return roots
 }
 

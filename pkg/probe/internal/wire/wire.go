@@ -93,7 +93,7 @@ type Config struct {
 	// Timeout is how long a client waits for a response, DialTimeout how long it waits for a connection.
 	Timeout     time.Duration `json:"timeout"`
 	DialTimeout time.Duration `json:"dialTimeout"`
-	// FreshConnections opens a connection for each operation.
+	// FreshConnections has no effect. Released programs send it, always as false.
 	FreshConnections bool `json:"freshConnections"`
 	// Seed determines which keys are read.
 	Seed uint64 `json:"seed"`
@@ -106,7 +106,8 @@ type Config struct {
 
 	// Pods are polled on SamplePort. The leader status is sampled at least every SampleEvery, and more often if a pod
 	// responds quickly; the seal status is sampled less often. A response that takes longer than SampleTimeout counts
-	// as no response.
+	// as no response. With an entire cluster on two cores, where a response takes about 2 ms, sampling three pods
+	// every 10 ms used a third of a core and made failovers longer.
 	Pods          Pods          `json:"pods"`
 	SamplePort    int           `json:"samplePort"`
 	SampleEvery   time.Duration `json:"sampleEvery"`
@@ -115,15 +116,10 @@ type Config struct {
 
 // WithDefaults sets the defaults of unset fields.
 func (c Config) WithDefaults() Config {
-	set := func(d *time.Duration, to time.Duration) {
-		if *d == 0 {
-			*d = to
-		}
-	}
-	set(&c.Timeout, 2*time.Second)
-	set(&c.DialTimeout, 500*time.Millisecond)
-	set(&c.SampleEvery, 50*time.Millisecond)
-	set(&c.SampleTimeout, 400*time.Millisecond)
+	c.Timeout = cmp.Or(c.Timeout, 2*time.Second)
+	c.DialTimeout = cmp.Or(c.DialTimeout, 500*time.Millisecond)
+	c.SampleEvery = cmp.Or(c.SampleEvery, 50*time.Millisecond)
+	c.SampleTimeout = cmp.Or(c.SampleTimeout, 400*time.Millisecond)
 	c.SamplePort = cmp.Or(c.SamplePort, 8200)
 	c.WriteShare = cmp.Or(c.WriteShare, 0.5)
 	for i, s := range c.Streams {
