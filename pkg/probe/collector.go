@@ -68,12 +68,13 @@ type collector struct {
 	// lastReturn is when the last stored record ended, in the prober's time.
 	lastReturn atomic.Int64
 
-	draining  chan struct{} // closed once the prober has stopped producing entries
-	drainOnce sync.Once
-	drained   sync.WaitGroup
+	draining      context.Context // ends once the prober has stopped producing entries
+	startDraining context.CancelFunc
+	drained       sync.WaitGroup
+
+	ops completed
 
 	mu      sync.Mutex
-	ops     []Operation
 	late    []lateness // operations that the prober itself started late
 	lists   map[string]*listState
 	dropped int64
@@ -103,9 +104,10 @@ func newListState() *listState {
 }
 
 func newCollector(l *link, c clock, log *timeline.Log) *collector {
-	p := &collector{link: l, clock: c, log: log, draining: make(chan struct{}), lists: map[string]*listState{
+	p := &collector{link: l, clock: c, log: log, lists: map[string]*listState{
 		wire.PathRecords: newListState(), wire.PathSamples: newListState(),
 	}}
+	p.draining, p.startDraining = context.WithCancel(context.Background())
 	p.now.Store(&c)
 	p.drained.Add(2)
 	return p
@@ -157,8 +159,8 @@ func (p *collector) records(ctx context.Context) {
 		known.share(&op)
 		due := p.at(r.Due)
 		late := time.Duration(r.Call - r.Due)
+		p.ops.add(op)
 		p.mu.Lock()
-		p.ops = append(p.ops, op)
 		// Only reads count: a write can be delayed by the read that precedes it, which is not prober lateness.
 		if late > onTime && op.clocked() && r.Kind == history.Read {
 			p.late = append(p.late, lateness{due, late})
@@ -202,7 +204,7 @@ func (p *collector) refresh(ctx context.Context) {
 			read := make(chan struct{})
 			select {
 			case list.wanted <- read:
-			case <-p.draining:
+			case <-p.draining.Done():
 				return
 			case <-ctx.Done():
 				return
@@ -229,12 +231,7 @@ func follow[T any](ctx context.Context, p *collector, path string, take func(T) 
 	last := int64(0)
 	var read chan struct{} // set while a caller of refresh is waiting
 	for ctx.Err() == nil {
-		draining := false
-		select {
-		case <-p.draining:
-			draining = true
-		default:
-		}
+		draining := p.draining.Err() != nil
 		items, dropped, err := fetch[T](ctx, p.link, path, last)
 		p.note(ctx, path, dropped, err)
 		if err != nil {
@@ -262,7 +259,7 @@ func follow[T any](ctx context.Context, p *collector, path string, take func(T) 
 		select {
 		case read = <-p.lists[path].wanted:
 		case <-poll.C:
-		case <-p.draining:
+		case <-p.draining.Done():
 		case <-ctx.Done():
 		}
 	}
@@ -307,7 +304,7 @@ func (p *collector) problem(now time.Time) error {
 func (p *collector) drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	p.drainOnce.Do(func() { close(p.draining) })
+	p.startDraining()
 	empty := make(chan struct{})
 	go func() {
 		p.drained.Wait()
@@ -324,4 +321,23 @@ func (p *collector) drain(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// names interns the strings that operations have in common. Decoded from JSON, every operation has its own copies,
+// which would double the memory use of a long run.
+type names map[string]string
+
+func (n names) intern(text string) string {
+	if known, ok := n[text]; ok {
+		return known
+	}
+	n[text] = text
+	return text
+}
+
+// share interns the strings of an operation, except its value, which is unique.
+func (n names) share(o *Operation) {
+	o.Kind, o.Outcome = history.Kind(n.intern(string(o.Kind))), history.Outcome(n.intern(string(o.Outcome)))
+	o.Key, o.Pod, o.Route, o.Error = n.intern(o.Key), n.intern(o.Pod), n.intern(o.Route), n.intern(o.Error)
+	o.Via = n.intern(o.Via)
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/load"
@@ -40,12 +38,10 @@ type OutsideOptions struct {
 // series shows what external clients experience. Outages are not computed from it, because the network path in
 // between is not part of Vault.
 type Outside struct {
+	completed
 	load *load.Load
 	stop context.CancelFunc
 	done chan struct{}
-
-	mu  sync.Mutex
-	ops []Operation
 }
 
 // StartOutside starts an external load. The load runs until Stop, even if ctx is canceled.
@@ -63,7 +59,8 @@ func StartOutside(ctx context.Context, opts OutsideOptions) (*Outside, error) {
 		return nil, fmt.Errorf("configuring the external test load: %w", err)
 	}
 	o := &Outside{done: make(chan struct{})}
-	if o.load, err = load.New(cfg, wire.NewTicker(), o.take); err != nil {
+	o.load, err = load.New(cfg, wire.NewTicker(), func(r wire.Record) { o.add(operationOf(r, 0)) })
+	if err != nil {
 		return nil, fmt.Errorf("preparing the external test load: %w", err)
 	}
 	if opts.Dial != nil {
@@ -80,33 +77,6 @@ func StartOutside(ctx context.Context, opts OutsideOptions) (*Outside, error) {
 		o.load.Run(runCtx)
 	}()
 	return o, nil
-}
-
-func (o *Outside) take(r wire.Record) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.ops = append(o.ops, operationOf(r, 0))
-}
-
-// Operations returns the operations that have completed so far.
-func (o *Outside) Operations() []Operation {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return slices.Clone(o.ops)
-}
-
-// AppendHistory appends the completed operations to ops.
-func (o *Outside) AppendHistory(ops []history.Op) []history.Op {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return appendHistory(ops, o.ops)
-}
-
-// Between returns the operations that were due in [from, to).
-func (o *Outside) Between(from, to time.Time) []Operation {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return dueIn(o.ops, from, to)
 }
 
 // Final stops the load and reads every key, retrying until each read succeeds or ctx is done.

@@ -74,29 +74,25 @@ func StartFaultProxy(
 	if err != nil {
 		return nil, err
 	}
-	selector, err := opts.Placement.ServicesNode(ctx, client)
+	pod, err := startPod(ctx, client, opts, faultProxyManifest(opts, port))
 	if err != nil {
 		return nil, err
 	}
-	pod, err := opts.pods(client).CreatePod(ctx, faultProxyManifest(opts, selector, port))
-	if err != nil {
-		return nil, err
-	}
-	p, err := connectFaultProxy(ctx, client, opts, pod.Name)
+	p, err := connectFaultProxy(ctx, client, opts, pod)
 	if err == nil {
 		err = p.send(ctx, faultproxy.PathConfig,
 			faultproxy.Config{Listen: ":" + port, Upstream: o.Upstream, Cert: o.Cert, Key: o.Key}, nil)
 	}
 	if err != nil {
 		p.Close()
-		return nil, errors.Join(err, deletePod(ctx, client, o.Namespace, pod.Name))
+		return nil, errors.Join(err, deletePod(ctx, client, o.Namespace, pod))
 	}
 	return p, nil
 }
 
-func faultProxyManifest(opts Options, selector map[string]string, port string) *corev1.Pod {
+func faultProxyManifest(opts Options, port string) *corev1.Pod {
 	opts.args = []string{faultProxyCommand}
-	pod := podManifest(opts, selector)
+	pod := podManifest(opts)
 	pod.GenerateName, pod.Labels = faultProxyCommand+"-", FaultProxyLabels()
 	pod.Spec.Containers[0].Resources.Requests = corev1.ResourceList{
 		corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("16Mi"),
@@ -109,10 +105,6 @@ func faultProxyManifest(opts Options, selector map[string]string, port string) *
 }
 
 func connectFaultProxy(ctx context.Context, client kubernetes.Interface, opts Options, name string) (*FaultProxy, error) {
-	err := awaitRunning(ctx, opts.pods(client), name)
-	if err != nil {
-		return nil, err
-	}
 	pod, err := client.CoreV1().Pods(opts.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("reading the address of pod %s: %w", name, err)

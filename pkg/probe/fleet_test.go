@@ -167,7 +167,7 @@ func TestFleetRetainsEntireKeys(t *testing.T) {
 }
 
 func TestProberAvoidsFaultTargetNodes(t *testing.T) {
-	pod := podManifest(Options{RunID: "run-1", Avoid: []string{"node-a", "", "node-b"}}, nil) // one pod has no node yet
+	pod := podManifest(Options{RunID: "run-1", Avoid: []string{"node-a", "", "node-b"}}) // one pod has no node yet
 	terms := pod.Spec.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution
 	if len(terms) != 1 || len(terms[0].Preference.MatchFields) != 2 {
 		t.Fatalf("the affinity is %+v, want one preference that excludes both nodes", terms)

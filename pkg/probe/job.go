@@ -42,10 +42,8 @@ func (f *Fleet) run(ctx context.Context, size int) ([]string, error) {
 
 // jobManifest returns an indexed Job whose pods are identical to a standalone prober pod.
 func jobManifest(opts Options, size int) *batchv1.Job {
-	pod := podManifest(opts, nil)
-	count, none := int32(size), int32(0)
-	remains := int32(jobTTL / time.Second)
-	indexed := batchv1.IndexedCompletion
+	pod := podManifest(opts)
+	count := int32(size)
 	// Spreading is best effort: a node may take several probers if the other nodes are full.
 	pod.Spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{
 		MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
@@ -54,10 +52,10 @@ func jobManifest(opts Options, size int) *batchv1.Job {
 	return &batchv1.Job{
 		GenerateName: "probers-", Namespace: opts.Namespace, Labels: maps.Clone(pod.Labels),
 		Spec: batchv1.JobSpec{
-			Parallelism: &count, Completions: &count, CompletionMode: &indexed,
+			Parallelism: &count, Completions: &count, CompletionMode: new(batchv1.IndexedCompletion),
 			// A prober that exits loses its records, so it is not restarted. The others continue.
-			BackoffLimitPerIndex: &none, MaxFailedIndexes: &count,
-			ActiveDeadlineSeconds: pod.Spec.ActiveDeadlineSeconds, TTLSecondsAfterFinished: &remains,
+			BackoffLimitPerIndex: new(int32(0)), MaxFailedIndexes: &count,
+			ActiveDeadlineSeconds: pod.Spec.ActiveDeadlineSeconds, TTLSecondsAfterFinished: new(int32(jobTTL / time.Second)),
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: pod.Labels, Annotations: pod.Annotations}, Spec: pod.Spec},
 		},
 	}

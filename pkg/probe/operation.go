@@ -3,6 +3,7 @@ package probe
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/load"
@@ -83,10 +84,38 @@ func dueIn(ops []Operation, from, to time.Time) []Operation {
 	return picked
 }
 
-// registersOf selects the operations that Ops returns.
-func registersOf(ops []Operation) []history.Op {
-	picked := make([]history.Op, 0, len(ops))
-	for _, o := range ops {
+// completed holds the operations of a load that have ended, in the suite's time. It is safe for concurrent use.
+type completed struct {
+	mu  sync.Mutex
+	ops []Operation
+}
+
+func (c *completed) add(o Operation) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ops = append(c.ops, o)
+}
+
+// Operations returns all completed operations, of every kind and on every route.
+func (c *completed) Operations() []Operation {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.ops)
+}
+
+// Between returns the operations that were due in [from, to). A long run has too many to copy them all for each fault.
+func (c *completed) Between(from, to time.Time) []Operation {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return dueIn(c.ops, from, to)
+}
+
+// Ops returns the completed register operations through the Service, including unscheduled reads.
+func (c *completed) Ops() []history.Op {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	picked := make([]history.Op, 0, len(c.ops))
+	for _, o := range c.ops {
 		if o.registers() {
 			picked = append(picked, o.Op)
 		}
@@ -94,11 +123,13 @@ func registersOf(ops []Operation) []history.Op {
 	return picked
 }
 
-// appendHistory appends operations in their history form.
-func appendHistory(to []history.Op, ops []Operation) []history.Op {
-	to = slices.Grow(to, len(ops))
-	for i := range ops {
-		to = append(to, ops[i].Op)
+// AppendHistory appends the completed operations to ops. A long run has too many to copy them twice.
+func (c *completed) AppendHistory(ops []history.Op) []history.Op {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ops = slices.Grow(ops, len(c.ops))
+	for i := range c.ops {
+		ops = append(ops, c.ops[i].Op)
 	}
-	return to
+	return ops
 }

@@ -47,12 +47,17 @@ func runPod(ctx context.Context, client kubernetes.Interface, opts Options) (str
 	if err := opts.Placement.EnsureNamespace(ctx, client, opts.Namespace); err != nil {
 		return "", err
 	}
+	return startPod(ctx, client, opts, podManifest(opts))
+}
+
+// startPod is runPod for any manifest, in a namespace that exists.
+func startPod(ctx context.Context, client kubernetes.Interface, opts Options, pod *corev1.Pod) (_ string, err error) {
 	// On a services node, a fault on a Vault node does not also hit the prober.
-	selector, err := opts.Placement.ServicesNode(ctx, client)
+	pod.Spec.NodeSelector, err = opts.Placement.ServicesNode(ctx, client)
 	if err != nil {
 		return "", err
 	}
-	pod, err := opts.pods(client).CreatePod(ctx, podManifest(opts, selector))
+	pod, err = opts.pods(client).CreatePod(ctx, pod)
 	if err != nil {
 		return "", err
 	}
@@ -69,12 +74,11 @@ func (o Options) PodLabels() map[string]string {
 	})
 }
 
-func podManifest(opts Options, selector map[string]string) *corev1.Pod {
+func podManifest(opts Options) *corev1.Pod {
 	args := opts.args
 	if args == nil {
 		args = []string{"run"}
 	}
-	grace, deadline := int64(1), int64(podDeadline/time.Second)
 	return &corev1.Pod{
 		GenerateName: "prober-", Namespace: opts.Namespace,
 		Labels:      opts.PodLabels(),
@@ -82,11 +86,10 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 		Spec: corev1.PodSpec{
 			// A prober keeps its records in memory and would lose them in a restart.
 			RestartPolicy:                 corev1.RestartPolicyNever,
-			ActiveDeadlineSeconds:         &deadline,
-			TerminationGracePeriodSeconds: &grace,
+			ActiveDeadlineSeconds:         new(int64(podDeadline / time.Second)),
+			TerminationGracePeriodSeconds: new(int64(1)),
 			AutomountServiceAccountToken:  new(false),
 			EnableServiceLinks:            new(false),
-			NodeSelector:                  selector,
 			Affinity:                      awayFrom(opts.Avoid),
 			// The pod runs as the image's user, or as a UID from the range that OpenShift assigns to the namespace.
 			SecurityContext: kube.RestrictedPod(nil),
@@ -159,4 +162,20 @@ func proberRunning(pod *corev1.Pod) (bool, error) {
 // deletePod deletes the pod even if ctx has been canceled, so that an interrupted run leaves nothing behind.
 func deletePod(ctx context.Context, client kubernetes.Interface, namespace, name string) error {
 	return helpers(client, namespace).DeletePod(ctx, name)
+}
+
+// NoImage, as the prober's image, streams the prober into Vault's image even if the nodes have [DefaultImage].
+const NoImage = "none"
+
+// ChooseImage returns the prober image for a cluster, given the one that the user specified, if any. An empty result
+// means that the prober is streamed into Vault's image. [DefaultImage] is in no registry of ours, so it is chosen only
+// if it was loaded into the nodes.
+func ChooseImage(specified string, nodes []corev1.Node) string {
+	switch {
+	case specified == NoImage:
+		return ""
+	case specified == "" && kube.Preloaded(nodes, DefaultImage):
+		return DefaultImage
+	}
+	return specified
 }

@@ -169,6 +169,8 @@ func (o Options) toWire() (wire.Config, error) {
 
 // Prober is a prober pod and the records collected from it. It is safe for concurrent use.
 type Prober struct {
+	*completed // of the collector
+
 	opts   Options
 	client kubernetes.Interface
 	pod    string
@@ -246,40 +248,12 @@ func (p *Prober) begin(ctx context.Context, cfg wire.Config) error {
 	p.halt = halt
 	p.collector = newCollector(p.link, clock, p.opts.Log)
 	p.collector.oneKeyIn = p.opts.oneKeyIn
+	p.completed = &p.collector.ops
 	p.done.Go(func() { p.collector.records(runCtx) })
 	p.done.Go(func() { p.collector.samples(runCtx) })
 	p.done.Go(func() { p.sendPods(runCtx) })
 	p.done.Go(func() { p.collector.keepTime(runCtx) })
 	return nil
-}
-
-// Ops returns the completed register operations through the Service, including unscheduled reads, in the suite's time.
-func (p *Prober) Ops() []history.Op {
-	p.collector.mu.Lock()
-	defer p.collector.mu.Unlock()
-	return registersOf(p.collector.ops)
-}
-
-// Operations returns all completed operations, of every kind and on every route.
-func (p *Prober) Operations() []Operation {
-	p.collector.mu.Lock()
-	defer p.collector.mu.Unlock()
-	return slices.Clone(p.collector.ops)
-}
-
-// AppendHistory appends the operations that have ended so far, as Operations returns them, to ops.
-// A long run has too many to copy them twice.
-func (p *Prober) AppendHistory(ops []history.Op) []history.Op {
-	p.collector.mu.Lock()
-	defer p.collector.mu.Unlock()
-	return appendHistory(ops, p.collector.ops)
-}
-
-// Between returns the operations that were due in [from, to). A long run has too many to copy them all for each fault.
-func (p *Prober) Between(from, to time.Time) []Operation {
-	p.collector.mu.Lock()
-	defer p.collector.mu.Unlock()
-	return dueIn(p.collector.ops, from, to)
 }
 
 // Rate returns the number of register operations started per second through the Service. Outages are computed from
@@ -407,4 +381,17 @@ func (p *Prober) Stop(ctx context.Context) error {
 		p.err = err
 	})
 	return p.err
+}
+
+// Lag is the longest delay with which an operation reaches the timeline: its timeout plus the poll interval.
+const Lag = 3 * time.Second
+
+// Flow lets the load run for d, and then fetches the prober's latest results. It returns an error if they are
+// incomplete.
+func (p *Prober) Flow(ctx context.Context, d time.Duration) error {
+	if timeline.Sleep(ctx, d) != nil {
+		return fmt.Errorf("running the test load for %s: %w", d, ctx.Err())
+	}
+	p.collector.refresh(ctx)
+	return p.Err()
 }

@@ -143,11 +143,8 @@ type delivery struct {
 
 // advance reports whether the container has the prober, and uploads it if the container is running.
 func (d *delivery) advance(ctx context.Context, pod *corev1.Pod) (bool, error) {
-	i := slices.IndexFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name == d.container.Name })
-	if i < 0 {
-		return false, nil
-	}
-	switch status := pod.Status.ContainerStatuses[i]; {
+	status, _ := kube.ContainerStatus(pod, d.container.Name)
+	switch {
 	case lacksShell(status):
 		return false, d.noShell()
 	case status.State.Terminated != nil && d.uploaded && pod.Status.Reason == "" && status.State.Terminated.ExitCode <= 2:

@@ -286,7 +286,7 @@ func TestStreamedPodsHaveANumericUser(t *testing.T) {
 		openShift, want bool
 	}{{"tools", false, true}, {"tools", true, false}, {"default", true, true}} {
 		pods := Pods{Namespace: c.namespace, Placement: kube.Placement{Image: "vault", AssignsUsers: c.openShift}}
-		spec := podManifest(Options{}, nil).Spec
+		spec := podManifest(Options{}).Spec
 		if err := pods.prepare(&spec); err != nil || (spec.SecurityContext.RunAsUser != nil) != c.want || spec.Containers[0].Image != "vault" {
 			t.Errorf("%+v: the pod is %+v (%v)", c, spec, err)
 		}

@@ -44,9 +44,9 @@ type WatchOptions struct {
 // Watcher watches the vault-active label of each pod and the ready endpoints of each Service. Changes are timestamped
 // when they reach this process, so they are late while the API server is unavailable.
 type Watcher struct {
-	opts WatchOptions
-	stop context.CancelFunc
-	done []func() // each waits for an informer factory to shut down
+	opts      WatchOptions
+	stop      context.CancelFunc
+	factories []informers.SharedInformerFactory
 
 	mu        sync.Mutex
 	pods      map[string]corev1.Pod
@@ -72,18 +72,16 @@ func Watch(ctx context.Context, client kubernetes.Interface, opts WatchOptions) 
 	factory := func(selector string) informers.SharedInformerFactory {
 		f := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(opts.Namespace),
 			informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = selector }))
-		w.done = append(w.done, f.Shutdown)
+		w.factories = append(w.factories, f)
 		return f
 	}
-	pods := factory(opts.Selector)
-	informer := pods.Core().V1().Pods().Informer()
+	informer := factory(opts.Selector).Core().V1().Pods().Informer()
 	registration, err := informer.AddEventHandler(handler(w.setPod, w.removePod))
 	if err != nil {
 		stop()
 		return nil, fmt.Errorf("watching Vault's pods: %w", err)
 	}
 	synced := []cache.InformerSynced{registration.HasSynced}
-	started := []informers.SharedInformerFactory{pods}
 	if len(opts.Services) > 0 {
 		endpoints := factory(discoveryv1.LabelServiceName + " in (" + strings.Join(opts.Services, ",") + ")")
 		registration, err := endpoints.Discovery().V1().EndpointSlices().Informer().
@@ -93,9 +91,8 @@ func Watch(ctx context.Context, client kubernetes.Interface, opts WatchOptions) 
 			return nil, fmt.Errorf("watching Vault's endpoints: %w", err)
 		}
 		synced = append(synced, registration.HasSynced)
-		started = append(started, endpoints)
 	}
-	for _, f := range started {
+	for _, f := range w.factories {
 		f.Start(runCtx.Done())
 	}
 	if !cache.WaitForCacheSync(ctx.Done(), synced...) {
@@ -114,8 +111,8 @@ func Watch(ctx context.Context, client kubernetes.Interface, opts WatchOptions) 
 // Stop ends the watch and waits for it.
 func (w *Watcher) Stop() {
 	w.stop()
-	for _, wait := range w.done {
-		wait()
+	for _, f := range w.factories {
+		f.Shutdown()
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 const (
@@ -252,4 +253,20 @@ func Measure(events []timeline.Event, from, to time.Time) Availability {
 // rank returns the q-quantile of sorted, by the nearest-rank method.
 func rank(sorted []time.Duration, q float64) time.Duration {
 	return sorted[max(0, int(math.Ceil(q*float64(len(sorted))))-1)]
+}
+
+// FirstFailures divides the first n failed operations by how they failed.
+func FirstFailures(events []timeline.Event, n int) (f report.Failures) {
+	for _, e := range events {
+		switch {
+		case e.Kind != timeline.Operation, e.OK, f.Responses+f.Timeouts+f.Connections == n:
+		case e.Value != "", strings.HasPrefix(e.Detail, wire.StatusPrefix):
+			f.Responses++
+		case strings.Contains(e.Detail, wire.TimeoutMark):
+			f.Timeouts++
+		default:
+			f.Connections++
+		}
+	}
+	return f
 }
