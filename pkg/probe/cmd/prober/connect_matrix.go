@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -47,7 +48,13 @@ func matrix(ctx context.Context, out io.Writer, args []string) error {
 	}
 	p := timeouts{timeout: *timeout, retryTimeout: *retryTimeout}
 	for _, want := range []string{wantOpen, wantBlocked, wantNone} {
-		checkEndpoints(ctx, p, found, func(d wire.Connection) bool { return d.Want == want })
+		var checks sync.WaitGroup
+		for i, d := range found {
+			if d.Want == want {
+				checks.Go(func() { found[i] = checkEndpoint(ctx, p, d) })
+			}
+		}
+		checks.Wait()
 	}
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("trying %d addresses: %w", len(found), err)
@@ -75,17 +82,6 @@ func parseEndpoints(args []string) ([]wire.Connection, error) {
 		found = append(found, wire.Connection{Address: address, Want: want})
 	}
 	return found, nil
-}
-
-// checkEndpoints tests the chosen endpoints concurrently.
-func checkEndpoints(ctx context.Context, p timeouts, all []wire.Connection, chosen func(wire.Connection) bool) {
-	var wait sync.WaitGroup
-	for i := range all {
-		if chosen(all[i]) {
-			wait.Go(func() { all[i] = checkEndpoint(ctx, p, all[i]) })
-		}
-	}
-	wait.Wait()
 }
 
 // checkEndpoint retries one endpoint until the result is as expected or the retry timeout expires.
@@ -126,4 +122,15 @@ func tryConnect(ctx context.Context, address string, timeout time.Duration) (ans
 	}
 	defer conn.Close()
 	return responds(conn, timeout), nil
+}
+
+// responds reports whether the peer sends anything in response to a TLS handshake. Both TLS and plain HTTP servers do.
+// A service mesh proxy, which also accepts connections that it cannot forward, does not.
+func responds(conn net.Conn, timeout time.Duration) bool {
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
+		return false
+	}
+	counted := &countedConn{Conn: conn}
+	_ = tls.Client(counted, &tls.Config{InsecureSkipVerify: true}).Handshake() // the content of the response does not matter
+	return counted.read > 0
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/faultproxy"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/load"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
+	"github.com/vaultproof/vaultproof/pkg/probe/tokenreview"
 )
 
 const usage = `usage: prober COMMAND
@@ -75,16 +76,14 @@ func command(ctx context.Context, log *slog.Logger, args []string) error {
 		return fmt.Errorf("%w: a command is required", errUsage)
 	}
 	name, args := args[0], args[1:]
-	if name == "matrix" { // it has many addresses
+	switch name { // these commands take many arguments, and parse them themselves
+	case "matrix":
 		return matrix(ctx, os.Stdout, args)
-	}
-	if name == "capture" { // it has many texts
+	case "capture":
 		return capture(ctx, os.Stdout, args)
-	}
-	if name == "proxy" { // it has many hosts
+	case "proxy":
 		return proxy(ctx, log, args)
-	}
-	if name == "archive" { // it has many names
+	case "archive":
 		return archive(os.Stdout, args)
 	}
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
@@ -119,7 +118,7 @@ func command(ctx context.Context, log *slog.Logger, args []string) error {
 	case "impostor":
 		return impersonate(ctx, log, os.Stdout, *listen)
 	case "tokenreview":
-		return reviewTokens(ctx)
+		return listenAndServe(ctx, "token reviews", tokenreview.Port, tokenreview.Handler())
 	case "sleep":
 		<-ctx.Done()
 		return nil
@@ -157,6 +156,16 @@ func serveControl(ctx context.Context, log *slog.Logger, handler http.Handler) e
 	return nil
 }
 
+// listenAndServe serves HTTP on a port until ctx is done. what names the server in an error.
+func listenAndServe(ctx context.Context, what string, port int, handler http.Handler) error {
+	server := &http.Server{Addr: fmt.Sprintf(":%d", port), Handler: handler, ReadHeaderTimeout: 5 * time.Second}
+	context.AfterFunc(ctx, func() { _ = server.Close() })
+	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serving %s: %w", what, err)
+	}
+	return nil
+}
+
 // serve accepts connections on every port until ctx is done.
 func serve(ctx context.Context, log *slog.Logger, ports []string) error {
 	failed := make(chan error, len(ports))
@@ -165,9 +174,8 @@ func serve(ctx context.Context, log *slog.Logger, ports []string) error {
 		if err != nil {
 			return fmt.Errorf("listening on port %s: %w", port, err)
 		}
-		context.AfterFunc(ctx, func() { _ = listener.Close() })
 		log.Info("listening", "port", port)
-		go func() { failed <- accept(ctx, listener) }()
+		go func() { failed <- accept(ctx, listener, replyOK) }()
 	}
 	select {
 	case <-ctx.Done():
@@ -177,7 +185,9 @@ func serve(ctx context.Context, log *slog.Logger, ports []string) error {
 	}
 }
 
-func accept(ctx context.Context, listener net.Listener) error {
+// accept handles each connection concurrently until ctx is done, and then closes the listener.
+func accept(ctx context.Context, listener net.Listener, handle func(net.Conn)) error {
+	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	for {
 		conn, err := listener.Accept()
 		if ctx.Err() != nil {
@@ -186,12 +196,14 @@ func accept(ctx context.Context, listener net.Listener) error {
 		if err != nil {
 			return fmt.Errorf("accepting a connection on %s: %w", listener.Addr(), err)
 		}
-		go func() {
-			defer conn.Close()
-			_ = conn.SetDeadline(time.Now().Add(time.Second))
-			_, _ = conn.Write([]byte("ok\n")) // the client may have disconnected
-		}()
+		go handle(conn)
 	}
+}
+
+func replyOK(conn net.Conn) {
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(time.Second))
+	_, _ = conn.Write([]byte("ok\n")) // the client may have disconnected
 }
 
 // connect opens one TCP connection.

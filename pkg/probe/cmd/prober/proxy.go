@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -36,10 +35,5 @@ func proxy(ctx context.Context, log *slog.Logger, hosts []string) error {
 	control := &http.Server{Handler: http.HandlerFunc(p.Metadata.Receive), ReadHeaderTimeout: 5 * time.Second}
 	defer control.Close()
 	go func() { _ = control.Serve(listener) }() // the sender of a token reports a failure
-	server := &http.Server{Addr: fmt.Sprintf(":%d", egress.Port), Handler: p, ReadHeaderTimeout: 5 * time.Second}
-	context.AfterFunc(ctx, func() { _ = server.Close() })
-	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serving the proxy: %w", err)
-	}
-	return nil
+	return listenAndServe(ctx, "the proxy", egress.Port, p)
 }

@@ -76,20 +76,10 @@ func runRogue(ctx context.Context, log *slog.Logger, out io.Writer, address stri
 }
 
 func (r *rogue) serve(ctx context.Context, listener net.Listener) error {
-	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	if err := r.add(rogueCounts{}); err != nil {
 		return err
 	}
-	for {
-		conn, err := listener.Accept()
-		if ctx.Err() != nil {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("accepting a connection on %s: %w", listener.Addr(), err)
-		}
-		go r.take(ctx, conn)
-	}
+	return accept(ctx, listener, func(conn net.Conn) { r.take(ctx, conn) })
 }
 
 // take reads one connection. Errors are ignored, because they only mean that the client gave up.

@@ -2,9 +2,9 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -156,37 +156,34 @@ func stopDefaultClient(ld *load.Load, _ *sample.Sampler, _ struct{}) error {
 }
 
 func (a *Agent) handleStop(w http.ResponseWriter, r *http.Request) {
-	if !a.finish(r.Context()) {
-		http.Error(w, "the prober has not started", http.StatusConflict)
-		return
+	if a.finish(w, r) != nil {
+		w.WriteHeader(http.StatusNoContent)
 	}
-	w.WriteHeader(http.StatusNoContent)
 }
 
-// finish stops the load and waits for the operations in flight. It returns false if there is no load.
-func (a *Agent) finish(ctx context.Context) bool {
+// finish stops the load, waits for the operations in flight, and returns the load. If there is none, it responds with
+// an error and returns nil.
+func (a *Agent) finish(w http.ResponseWriter, r *http.Request) *load.Load {
 	a.mu.Lock()
-	stop, done := a.stop, a.done
+	ld, stop, done := a.load, a.stop, a.done
 	a.mu.Unlock()
-	if stop == nil {
-		return false
+	if ld == nil {
+		http.Error(w, "the prober has not started", http.StatusConflict)
+		return nil
 	}
 	stop()
 	select {
 	case <-done:
-	case <-ctx.Done():
+	case <-r.Context().Done():
 	}
-	return true
+	return ld
 }
 
 func (a *Agent) handleFinal(w http.ResponseWriter, r *http.Request) {
-	if !a.finish(r.Context()) {
-		http.Error(w, "the prober has not started", http.StatusConflict)
+	ld := a.finish(w, r)
+	if ld == nil {
 		return
 	}
-	a.mu.Lock()
-	ld := a.load
-	a.mu.Unlock()
 	ctx, partial := r.Context(), r.URL.Query().Has(wire.QueryTimeout)
 	if partial {
 		timeout, err := time.ParseDuration(r.URL.Query().Get(wire.QueryTimeout))
@@ -208,13 +205,11 @@ func (a *Agent) handleFinal(w http.ResponseWriter, r *http.Request) {
 
 // serve responds with the entries after ?after=N, one JSON object per line.
 func serve[T any](w http.ResponseWriter, r *http.Request, f *feed.Feed[T]) {
-	after := int64(0)
-	if text := r.URL.Query().Get("after"); text != "" {
-		var err error
-		if after, err = strconv.ParseInt(text, 10, 64); err != nil {
-			http.Error(w, fmt.Sprintf("after=%q is not a number", text), http.StatusBadRequest)
-			return
-		}
+	text := r.URL.Query().Get("after")
+	after, err := strconv.ParseInt(cmp.Or(text, "0"), 10, 64)
+	if err != nil {
+		http.Error(w, fmt.Sprintf("after=%q is not a number", text), http.StatusBadRequest)
+		return
 	}
 	f.Forget(after) // the request shows that the client has all earlier entries
 	items, dropped := f.After(r.Context(), after, page, longPoll)
@@ -231,11 +226,7 @@ func serve[T any](w http.ResponseWriter, r *http.Request, f *feed.Feed[T]) {
 func decode(w http.ResponseWriter, r *http.Request, into any) bool {
 	dec := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody))
 	dec.DisallowUnknownFields()
-	err := dec.Decode(into)
-	if err == nil && dec.Decode(&struct{}{}) != io.EOF {
-		err = errors.New("more than one JSON value")
-	}
-	if err != nil {
+	if dec.Decode(into) != nil || dec.Decode(&struct{}{}) != io.EOF {
 		// The text of a JSON error may quote the input, and the input may hold
 		// a token.
 		http.Error(w, "the request body is not the expected JSON", http.StatusBadRequest)

@@ -56,6 +56,7 @@ func (f *Feed[T]) Forget(n int64) {
 // waits for one, until wait has passed or ctx is done. dropped counts the
 // items above n that are gone.
 func (f *Feed[T]) After(ctx context.Context, n int64, limit int, wait time.Duration) (items []T, dropped int64) {
+	n = max(n, 0)
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	for {
@@ -64,9 +65,6 @@ func (f *Feed[T]) After(ctx context.Context, n int64, limit int, wait time.Durat
 			f.more = make(chan struct{})
 		}
 		more := f.more
-		if n < 0 {
-			n = 0
-		}
 		if n+1 < f.first {
 			dropped = f.first - n - 1
 			n = f.first - 1

@@ -2,6 +2,7 @@ package load
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -154,10 +155,7 @@ func (c *client) prepare(ctx context.Context, r request) *http.Request {
 	if c.proxied && r.method == methodList { // some load balancers reject methods that are not standard
 		r.method, u.RawQuery = http.MethodGet, "list=true"
 	}
-	token := r.token
-	if token == "" {
-		token = c.token
-	}
+	token := cmp.Or(r.token, c.token)
 	req := &http.Request{
 		Method: r.method, URL: &u, Host: u.Host, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 		Header: http.Header{"X-Vault-Request": {"true"}},

@@ -54,8 +54,6 @@ type grant struct {
 	verified int
 }
 
-func newGrants(s *stream, g grantor) *grants { return &grants{stream: s, grantor: g} }
-
 // next cycles through: use, revoke, use a revoked grant, use, issue. A step that is not possible yet is replaced by an
 // issue or a use.
 func (g *grants) next() task {

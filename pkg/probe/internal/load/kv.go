@@ -46,9 +46,7 @@ func (c *client) read(ctx context.Context, key string) reply {
 // asRead parses the response to a read.
 func (a answer) asRead() reply {
 	if absent(a) {
-		r := a.reply
-		r.outcome = history.OK
-		return r
+		return reply{outcome: history.OK, pod: a.reply.pod}
 	}
 	r := a.evaluate(func(body []byte, r *reply) string {
 		var got struct {
@@ -74,9 +72,7 @@ func (a answer) asRead() reply {
 func (c *client) list(ctx context.Context, folder string) ([]string, reply) {
 	a := c.do(ctx, request{method: methodList, path: c.metadata + folder})
 	if absent(a) {
-		r := a.reply
-		r.outcome = history.OK
-		return nil, r
+		return nil, reply{outcome: history.OK, pod: a.reply.pod}
 	}
 	var got struct {
 		Data struct {

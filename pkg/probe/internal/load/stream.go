@@ -67,9 +67,9 @@ func (l *Load) newStream(cfg wire.Stream, rng *rand.Rand) (*stream, error) {
 	case wire.Transit:
 		s.actor = newTransit(s)
 	case wire.Token:
-		s.actor = newGrants(s, tokens{c})
+		s.actor = &grants{stream: s, grantor: tokens{c}}
 	case wire.Lease:
-		s.actor = newGrants(s, leases{c})
+		s.actor = &grants{stream: s, grantor: leases{c}}
 	case wire.Login:
 		s.actor = newLogins(s)
 	default:

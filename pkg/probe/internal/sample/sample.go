@@ -395,8 +395,7 @@ func (s *Sampler) podAt(address string) string {
 	if net.ParseIP(host) != nil {
 		return host
 	}
-	name, _, _ := strings.Cut(host, ".")
-	return name
+	return firstLabel(host)
 }
 
 // short omits the URL from an error, since it only repeats the pod and the query.
