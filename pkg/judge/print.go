@@ -1,9 +1,9 @@
 package judge
 
 import (
-	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
@@ -14,25 +14,21 @@ const shown = 5
 
 // Print writes a result for display: the verdict, its reasons, and the evidence for each guarantee.
 func Print(w io.Writer, j Judgement) error {
-	var failed []error
-	line := func(format string, args ...any) {
-		_, err := fmt.Fprintf(w, format+"\n", args...)
-		failed = append(failed, err)
-	}
-	line("verdict: %s", j.Verdict)
+	var text strings.Builder
+	fmt.Fprintf(&text, "verdict: %s\n", j.Verdict)
 	for _, p := range j.Broken() {
-		line("  violation: %s", p.Sentence())
+		fmt.Fprintf(&text, "  violation: %s\n", p.Sentence())
 	}
 	for _, gap := range j.Gaps {
-		line("  not verified: %s", gap)
+		fmt.Fprintf(&text, "  not verified: %s\n", gap)
 	}
-	table := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
+	table := tabwriter.NewWriter(&text, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(table, "GUARANTEE\tRESULT\tEVIDENCE")
 	for _, p := range j.Promises {
 		fmt.Fprintf(table, "%s\t%s\t%d %s\n", p.Text, p.state(), p.Judged, p.Of)
 	}
-	failed = append(failed, table.Flush())
-	if err := errors.Join(failed...); err != nil {
+	_ = table.Flush() // a Builder does not fail
+	if _, err := io.WriteString(w, text.String()); err != nil {
 		return fmt.Errorf("printing the result: %w", err)
 	}
 	return nil

@@ -128,11 +128,7 @@ func inconclusiveIfOverloaded(r *conformance.Case, results []Result, overrun err
 // inconclusive if an overloaded machine may have caused it, that is, if evaluate accepts the trial with a budget
 // extended for the machine's load.
 func InTime(r *conformance.Case, res Result, budget time.Duration, evaluate func(budget time.Duration) error) error {
-	return inTime(r, res, budget, func(budget time.Duration) error { return res.explained(evaluate(budget)) })
-}
-
-func inTime(r *conformance.Case, res Result, budget time.Duration, evaluate func(budget time.Duration) error) error {
-	err := evaluate(budget)
+	err := res.explained(evaluate(budget))
 	if err == nil {
 		return nil
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
-	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // RoutingLost is the cause of labels or endpoints that do not follow the leader.
@@ -22,16 +21,12 @@ func RoutingConverged(ctx context.Context, r *conformance.Case) error {
 	if r.Traffic == nil && timeline.Sleep(ctx, recordDelay) != nil {
 		return r.ObservationError(ctx.Err())
 	}
-	return asOwn(r, inject.AwaitRouting(ctx, r.Log))
-}
-
-// recordDelay is how long the state of a pod may take to reach the record while no load is running.
-const recordDelay = 2500 * time.Millisecond
-
-// asOwn returns the violations of a promise as the error of the running check.
-func asOwn(r *conformance.Case, p report.Promise) error {
+	p := inject.AwaitRouting(ctx, r.Log)
 	for i := range p.Violations {
 		p.Violations[i].Check = r.Check.ID
 	}
 	return r.Violations(p)
 }
+
+// recordDelay is how long the state of a pod may take to reach the record while no load is running.
+const recordDelay = 2500 * time.Millisecond

@@ -115,11 +115,5 @@ func active(s target.PodState) bool { return s.Err == nil && s.IsSelf }
 
 // pick returns the states for which is holds.
 func pick(states []target.PodState, is func(target.PodState) bool) []target.PodState {
-	var picked []target.PodState
-	for _, s := range states {
-		if is(s) {
-			picked = append(picked, s)
-		}
-	}
-	return picked
+	return slices.DeleteFunc(slices.Clone(states), func(s target.PodState) bool { return !is(s) })
 }
