@@ -15,15 +15,6 @@ import (
 	"testing"
 )
 
-func pack(t *testing.T, b []byte, steps ...func([]byte) ([]byte, error)) []byte {
-	t.Helper()
-	packed, err := then(steps...)(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return packed
-}
-
 // endless is a reader that repeats one byte forever.
 type endless byte
 
@@ -44,7 +35,7 @@ func TestBombIsAFinding(t *testing.T) {
 		t.Fatal(err)
 	}
 	zeros := make([]byte, 8<<20)
-	bomb := slices.Concat([]byte("before "), pack(t, zeros, gzipped), []byte(" after "), share())
+	bomb := slices.Concat([]byte("before "), gzipped(zeros), []byte(" after "), share())
 	found := s.ScanBytes(bomb)
 	if len(found) != 2 || !strings.Contains(found[0].String(), "gzip expands to more than 1048576 bytes in total") || found[0].Offset != 7 {
 		t.Errorf("found %v, want the bomb", found)
@@ -52,7 +43,7 @@ func TestBombIsAFinding(t *testing.T) {
 	if !hasNeedle(found, "share-0") {
 		t.Errorf("what follows the bomb was not searched: %v", found)
 	}
-	exact := pack(t, zeros[:1<<20], gzipped)
+	exact := gzipped(zeros[:1<<20])
 	if found := s.ScanBytes(exact); len(found) > 0 {
 		t.Errorf("content as long as the limit was taken for a bomb: %v", found)
 	}
@@ -64,7 +55,7 @@ func TestDepthIsLimited(t *testing.T) {
 		// gzip stores a short text as it is, and the scanner would then find it in the outer levels too.
 		b := []byte("token=hvs.CAESIHexampleexample" + strings.Repeat(" ", 1000))
 		for range levels {
-			b = pack(t, b, gzipped)
+			b = gzipped(b)
 		}
 		return b
 	}
@@ -154,7 +145,7 @@ func TestContainersAcrossReads(t *testing.T) {
 	s := newScanner(t)
 	secret := []byte("token=hvs.CAESIHexampleexample")
 	for _, p := range packings {
-		packed := pack(t, secret, p.pack)
+		packed := p.pack(secret)
 		for _, before := range []int{0, 1, 2*chunk - len(packed)/2, 2*chunk - 3, 2*chunk + lookahead - 1, 4 * chunk} {
 			text := slices.Concat(bytes.Repeat([]byte(". "), before/2), []byte("\n"), packed, []byte("\n\""), packed)
 			found := s.ScanBytes(text)
@@ -168,7 +159,7 @@ func TestContainersAcrossReads(t *testing.T) {
 // A false container header that consumes a lot of data does not hide the next container, wherever the reads end.
 func TestContainersAfterAFalseHeaderAcrossReads(t *testing.T) {
 	s := newScanner(t)
-	secret := pack(t, []byte("token=hvs.CAESIHexampleexample"), gzipped)
+	secret := gzipped([]byte("token=hvs.CAESIHexampleexample"))
 	dots := bytes.Repeat([]byte(". "), 2*chunk)
 	for name, begin := range map[string]string{
 		"gzip with a name that does not end": "\x1f\x8b\x08\x08\x00\x00\x00\x00\x00\x00",
@@ -188,7 +179,7 @@ func TestContainersAfterAFalseHeaderAcrossReads(t *testing.T) {
 
 func TestContainersAfterAFalseMatch(t *testing.T) {
 	s := newScanner(t)
-	secret := pack(t, []byte("token=hvs.CAESIHexampleexample"), gzipped)
+	secret := gzipped([]byte("token=hvs.CAESIHexampleexample"))
 	for name, before := range map[string]string{
 		"a magic number":   "\x1f\x8b\x08\x00",
 		"a false header":   "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\x07\xff\xff\xff",
@@ -211,7 +202,7 @@ func TestContainersAfterAFalseMatch(t *testing.T) {
 func TestBase64AfterCharacters(t *testing.T) {
 	s := newScanner(t)
 	for _, content := range [][]byte{
-		pack(t, []byte("token=hvs.CAESIHexampleexample"), gzipped),
+		gzipped([]byte("token=hvs.CAESIHexampleexample")),
 		[]byte("a longer text with " + fmt.Sprintf("%v", share())),
 	} {
 		for _, before := range []string{"", "a", "ab", "abc"} {
@@ -254,11 +245,7 @@ func FuzzScan(f *testing.F) {
 		f.Fatal(err)
 	}
 	for _, p := range packings {
-		packed, err := p.pack([]byte("some text, repeated, some text, repeated"))
-		if err != nil {
-			f.Fatal(err)
-		}
-		f.Add(packed)
+		f.Add(p.pack([]byte("some text, repeated, some text, repeated")))
 		f.Add(packed[:len(packed)/2])
 	}
 	f.Add([]byte("\\u00\\u002\\%2%25%2\n\nword\n wo"))

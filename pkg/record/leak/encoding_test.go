@@ -82,10 +82,7 @@ func TestFindsEveryEncodingInEveryPacking(t *testing.T) {
 	for needle, value := range map[string][]byte{"share-0": special(), "token": token} {
 		for encoding, text := range encodings(value) {
 			for _, p := range packings {
-				packed, err := p.pack([]byte("level=info msg=\"" + text + "\" path=/v1\n"))
-				if err != nil {
-					t.Fatal(err)
-				}
+				packed := p.pack([]byte("level=info msg=\"" + text + "\" path=/v1\n"))
 				packed = []byte("before: \"" + string(packed) + "\" after\n")
 				if !hasNeedle(s.ScanBytes(packed), needle) {
 					t.Errorf("%s as %s in %s was not found", needle, encoding, p.name)

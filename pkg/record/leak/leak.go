@@ -91,7 +91,7 @@ type Scanner struct {
 	limits  Limits
 	kinds   []kind
 
-	makeControl func() control
+	planted func() control // builds the control on first use
 }
 
 // New compiles a scanner. It rejects needles that have no name or are shorter than MinNeedle, so that it never silently
@@ -112,9 +112,7 @@ func NewLimited(limits Limits, needles ...Needle) (*Scanner, error) {
 		}
 	}
 	value := make([]byte, 33) // the length of a key share
-	if _, err := rand.Read(value); err != nil {
-		return nil, fmt.Errorf("generating the positive control: %w", err)
-	}
+	_, _ = rand.Read(value)   // never fails
 	s := &Scanner{
 		needles: append(slices.Clone(needles), Needle{Name: "positive control", Value: value}),
 		control: len(needles), limits: limits, kinds: allKinds,
@@ -123,7 +121,7 @@ func NewLimited(limits Limits, needles ...Needle) (*Scanner, error) {
 		s.forms = append(s.forms, forms(n.Value))
 	}
 	s.index = newIndex(s.forms)
-	s.makeControl = sync.OnceValue(func() control { return s.hide(s.control) })
+	s.planted = sync.OnceValue(func() control { return s.hide(s.control) })
 	return s, nil
 }
 

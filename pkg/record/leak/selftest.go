@@ -2,6 +2,7 @@ package leak
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -39,20 +40,14 @@ func (s *Scanner) SelfTest() error {
 			}
 		}
 	}
-	control, err := s.planted()
-	if err != nil {
-		return err
-	}
+	control := s.planted()
 	return s.expect(bytes.NewReader(control.text), control.wanted)
 }
 
 // ScanPlace is like Scan, with a positive control: it prepends the text that SelfTest plants to r, and returns an error
 // if any of it is missed. It also returns the size of r.
 func (s *Scanner) ScanPlace(place string, r io.Reader) (found []Match, size int64, err error) {
-	control, err := s.planted()
-	if err != nil {
-		return nil, 0, err
-	}
+	control := s.planted()
 	counted := &counter{Reader: r}
 	seen := map[formMatch]bool{}
 	found, err = s.scan(io.MultiReader(bytes.NewReader(control.text), counted), seen)
@@ -61,10 +56,7 @@ func (s *Scanner) ScanPlace(place string, r io.Reader) (found []Match, size int6
 		found[i].Place = place
 		found[i].Offset -= int64(len(control.text))
 	}
-	if err != nil {
-		return found, counted.size, fmt.Errorf("%s: %w", place, err)
-	}
-	if err := s.missed(seen, control.wanted); err != nil {
+	if err := cmp.Or(err, s.missed(seen, control.wanted)); err != nil {
 		return found, counted.size, fmt.Errorf("%s: %w", place, err)
 	}
 	return found, counted.size, nil
@@ -100,10 +92,7 @@ func (s *Scanner) expect(r io.Reader, wanted []formMatch) error {
 func (s *Scanner) missed(seen map[formMatch]bool, wanted []formMatch) error {
 	for _, w := range wanted {
 		if !seen[w] {
-			within := "plain text"
-			if w.within != "" {
-				within = w.within
-			}
+			within := cmp.Or(w.within, "plain text")
 			return fmt.Errorf("the scanner missed %s planted as %s in %s", s.needles[w.needle].Name, s.index.forms[w.form].name, within)
 		}
 	}
@@ -127,13 +116,6 @@ func (s *Scanner) plant(w *bytes.Buffer, needle int) []formMatch {
 type control struct {
 	text   []byte
 	wanted []formMatch
-	err    error
-}
-
-// planted returns the control, which is built on first use.
-func (s *Scanner) planted() (control, error) {
-	c := s.makeControl()
-	return c, c.err
 }
 
 // Plant returns a value in all encodings, wrapped in every supported container. A caller that stores the result in a
@@ -143,8 +125,7 @@ func Plant(value []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := s.hide(0)
-	return c.text, c.err
+	return s.hide(0).text, nil
 }
 
 // hide builds a control for the given needle.
@@ -153,12 +134,8 @@ func (s *Scanner) hide(needle int) control {
 	var c control
 	plain := s.plant(&text, needle)
 	for _, p := range packings {
-		packed, err := p.pack(text.Bytes())
-		if err != nil {
-			return control{err: fmt.Errorf("planting the positive control in %s: %w", p.name, err)}
-		}
 		fmt.Fprintf(&all, "\nplanted in %s: \"", p.name)
-		all.Write(packed)
+		all.Write(p.pack(text.Bytes()))
 		all.WriteString("\" end of it\n")
 		for _, w := range plain {
 			w.within = p.within

@@ -64,10 +64,7 @@ func TestControlDetectsEveryMissingContainer(t *testing.T) {
 // The control contains every packing.
 func TestControlHoldsEveryPacking(t *testing.T) {
 	s := newScanner(t)
-	control, err := s.planted()
-	if err != nil {
-		t.Fatal(err)
-	}
+	control := s.planted()
 	for _, p := range packings {
 		at := bytes.Index(control.text, []byte("planted in "+p.name+": "))
 		if at < 0 {
