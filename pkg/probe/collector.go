@@ -73,13 +73,13 @@ type collector struct {
 	drained       sync.WaitGroup
 
 	ops completed
+	// defaultClient holds the requests of the default client, which are in neither ops nor the timeline.
+	defaultClient timeline.Log
 
 	mu      sync.Mutex
 	late    []lateness // operations that the prober itself started late
 	lists   map[string]*listState
 	dropped int64
-	// defaultClient holds the requests of the default client, which are in neither ops nor the timeline.
-	defaultClient []timeline.Event
 }
 
 // lateness is how long after its due time the prober started an operation.
@@ -145,9 +145,7 @@ func (p *collector) records(ctx context.Context) {
 		if r.Route == wire.RouteDefaultClient {
 			e := operationOf(r, 0).event()
 			e.At = p.at(r.Due)
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			p.defaultClient = append(p.defaultClient, e)
+			p.defaultClient.Append(e)
 			return r.N
 		}
 		if !p.retains(r.Key) {
@@ -160,12 +158,12 @@ func (p *collector) records(ctx context.Context) {
 		due := p.at(r.Due)
 		late := time.Duration(r.Call - r.Due)
 		p.ops.add(op)
-		p.mu.Lock()
 		// Only reads count: a write can be delayed by the read that precedes it, which is not prober lateness.
 		if late > onTime && op.clocked() && r.Kind == history.Read {
+			p.mu.Lock()
 			p.late = append(p.late, lateness{due, late})
+			p.mu.Unlock()
 		}
-		p.mu.Unlock()
 		if op.clocked() && p.log != nil {
 			e := op.event()
 			e.At = due

@@ -72,14 +72,8 @@ func (p *Prober) DefaultClient(from, to time.Time) ClientOutages {
 // defaultClientSince returns the default client's requests that were due since from, and the time up to which all
 // completed requests have been fetched.
 func (p *collector) defaultClientSince(from time.Time) (events []timeline.Event, known time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, e := range p.defaultClient {
-		if !e.At.Before(from) {
-			events = append(events, e)
-		}
-	}
-	return events, p.at(p.lastReturn.Load())
+	known = p.at(p.lastReturn.Load()) // first, so that no request is stored in between and counts as overdue
+	return p.defaultClient.Since(from), known
 }
 
 func clientOutages(events []timeline.Event, from, to, known time.Time) ClientOutages {

@@ -17,6 +17,7 @@ import (
 	"log/slog"
 	"net/url"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -176,10 +177,11 @@ type Prober struct {
 	pod    string
 	link   *link
 
-	collector   *collector
-	pods        chan map[string]string // the newest set, not yet sent
-	oneIn       atomic.Int64           // last argument of Thin; 0 if it was never called
-	rateChanges rateChanges
+	collector *collector
+	pods      chan map[string]string // the newest set, not yet sent
+	oneIn     atomic.Int64           // last argument of Thin; 0 if it was never called
+	// rateChanges keeps the prober's own rate events, so that a trial does not have to search the entire timeline.
+	rateChanges timeline.Log
 	// keepPod leaves the deletion of the pod to its owner.
 	keepPod bool
 
@@ -269,8 +271,16 @@ func (p *Prober) Thin(ctx context.Context, n int) error {
 		return fmt.Errorf("reducing the prober's load to one in %d operations: %w", n, err)
 	}
 	p.oneIn.Store(int64(n))
-	p.opts.Log.Append(p.rateChanges.add(time.Now(), p.Rate()))
+	change := timeline.Event{At: time.Now(), Kind: timeline.Rate, Value: strconv.FormatFloat(p.Rate(), 'f', -1, 64)}
+	p.rateChanges.Append(change)
+	p.opts.Log.Append(change)
 	return nil
+}
+
+// RateDuring returns the rate that the prober kept up throughout a span. It is lower than [Prober.Rate] if the load
+// was raised during the span.
+func (p *Prober) RateDuring(span timeline.Span) float64 {
+	return min(p.Rate(), timeline.LowestRate(p.rateChanges.Events(), span))
 }
 
 // Pod is the name of the prober's pod.

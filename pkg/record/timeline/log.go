@@ -12,6 +12,7 @@ import (
 )
 
 // Log collects events from many goroutines, keeps them in memory and writes each one to a stream immediately.
+// The zero value has no stream.
 type Log struct {
 	mu     sync.Mutex
 	out    io.Writer
