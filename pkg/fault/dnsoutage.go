@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -92,15 +93,11 @@ type withoutDNS struct{ *partitioned }
 // so Witness runs lookups in one of the pods meanwhile.
 func (w *withoutDNS) Witness(ctx context.Context) (Witness, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		w.sendLookups(ctx)
-	}()
-	witness, err := w.partitioned.Witness(ctx)
-	cancel()
-	<-done
-	return witness, err
+	var lookups sync.WaitGroup
+	lookups.Go(func() { w.sendLookups(ctx) })
+	defer lookups.Wait()
+	defer cancel()
+	return w.partitioned.Witness(ctx)
 }
 
 // lookupTimeout bounds one lookup, which is expected to fail.

@@ -214,15 +214,12 @@ func (s *Sequence) Hold(ctx context.Context, during ...func(context.Context) err
 	return errs
 }
 
+// reach records a state change of the fault.
 func (s *Sequence) reach(state string) {
 	if s.ID != "" {
-		Note(s.Log, s.ID, s.Fault, state)
+		detail := s.Fault.Kind() + " of " + s.Fault.Target()
+		s.Log.Append(timeline.Event{Kind: timeline.Fault, Subject: s.ID, Value: state, Detail: detail})
 	}
-}
-
-// Note records a state change of a fault.
-func Note(log *timeline.Log, id string, f fault.Fault, state string) {
-	log.Append(timeline.Event{Kind: timeline.Fault, Subject: id, Value: state, Detail: f.Kind() + " of " + f.Target()})
 }
 
 // Suspend records the promises that obstacles make impossible. If there are pods, the others keep their promises. The
