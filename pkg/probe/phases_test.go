@@ -75,9 +75,9 @@ func TestPhases(t *testing.T) {
 	until.Until = at(2850)
 	check(t, "cut short", Phases(failover(), until), map[string]float64{"detected": 1500, "elected": 1800})
 	other := hit
-	other.Pod, other.Service = "vault-2", "vault-ui"
-	check(t, "another pod and service", Phases(failover(), other), map[string]float64{
-		"detected": 1500, "elected": 1800, "labelled": 1900, "firstWrite": 1963,
+	other.Service = "vault-ui"
+	check(t, "another Service", Phases(failover(), other), map[string]float64{
+		"detected": 1500, "elected": 1800, "labelled": 1900, "firstWrite": 1963, "unsealed": 3000,
 	})
 }
 

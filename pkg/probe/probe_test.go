@@ -31,7 +31,7 @@ func local(t *testing.T, opts Options, port int) (*Prober, *fake.Clientset) {
 	t.Helper()
 	server := httptest.NewServer(agent.New(t.Context(), slog.New(slog.DiscardHandler)).Handler())
 	t.Cleanup(server.Close)
-	opts.RunID, opts.Logger = "run-1", slog.New(slog.DiscardHandler)
+	opts.RunID = "run-1"
 	opts = opts.withDefaults()
 	cfg, err := opts.config()
 	if err != nil {

@@ -245,7 +245,8 @@ func FuzzScan(f *testing.F) {
 		f.Fatal(err)
 	}
 	for _, p := range packings {
-		f.Add(p.pack([]byte("some text, repeated, some text, repeated")))
+		packed := p.pack([]byte("some text, repeated, some text, repeated"))
+		f.Add(packed)
 		f.Add(packed[:len(packed)/2])
 	}
 	f.Add([]byte("\\u00\\u002\\%2%25%2\n\nword\n wo"))
