@@ -40,13 +40,7 @@ func PainterFor(w io.Writer) Painter {
 
 // Verdict returns text in the color of a verdict: green for success, red for not certified, and otherwise yellow.
 func (p Painter) Verdict(v Verdict, text string) string {
-	switch {
-	case ExitCode(v) == 0:
-		return p.paint(green, text)
-	case v == NotCertified:
-		return p.paint(red, text)
-	}
-	return p.paint(yellow, text)
+	return p.paint(statusColors[v.form().status], text)
 }
 
 // Line is [Line], wrapped, with the mark and the ID of the check in the color of its status.

@@ -1,17 +1,9 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 )
-
-var verdictTitles = map[Verdict]string{
-	Certified: "Certified", NotCertified: "Not certified", VerdictPassed: "Passed", Infrastructure: "No verdict",
-}
-
-// title returns the verdict's display name.
-func (v Verdict) title() string { return cmp.Or(verdictTitles[v], "Inconclusive") }
 
 func textsOf[T any](all []T, text func(T) string) (texts []string) {
 	for _, one := range all {

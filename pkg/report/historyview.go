@@ -97,14 +97,11 @@ func seriesViewOf(root string, runs []*Report) seriesView {
 		v.Latest = runViewOf(root, r)
 		v.Runs = append(v.Runs, v.Latest)
 	}
-	if ExitCode(latest.Verdict) != 0 {
+	if denied(latest) {
 		v.Reasons = textsOf(latest.Reasons[:min(len(latest.Reasons), 3)], first)
 	}
 	return v
 }
-
-// verdictStatuses gives each verdict the color and the symbol of a status. Any other verdict is inconclusive.
-var verdictStatuses = map[Verdict]Status{Certified: Passed, VerdictPassed: Passed, NotCertified: Failed}
 
 func runViewOf(root string, r *Report) runView {
 	v := runView{Report: r, When: r.Started.UTC().Format(historyTime)}
@@ -112,9 +109,9 @@ func runViewOf(root string, r *Report) runView {
 		_, accepted, _ := r.upgradeFindings()
 		v.Title, v.Headline = r.upgradeTitle(accepted), r.Profile
 	} else {
-		v.Title, v.Headline = r.withAccepted(r.Verdict.title()), r.headline()
+		v.Title, v.Headline = r.withAccepted(r.Verdict.form().title), r.headline()
 	}
-	v.Cell = cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), v.Title)
+	v.Cell = cellOf(r.Verdict.form().status, v.Title)
 	if v.Headline != "" {
 		v.Cell.Text += " (" + v.Headline + ")"
 	}

@@ -133,7 +133,7 @@ func asset[T template.CSS | template.JS](name string) (T, error) {
 
 func pageOf(r *Report, events []timeline.Event) page {
 	p := page{
-		Report: r, Title: r.withAccepted(r.Verdict.title()), Headline: r.headline(), WritesVerified: r.writesVerified(),
+		Report: r, Title: r.withAccepted(r.Verdict.form().title), Headline: r.headline(), WritesVerified: r.writesVerified(),
 		Tally:    r.tallyOf(r.Checks),
 		Chart:    chartOf(r, events),
 		Facts:    factsOf(r),

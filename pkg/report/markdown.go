@@ -61,7 +61,7 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 			b.WriteString("\n" + EscapeMarkdown(text) + "\n")
 		}
 	}
-	fmt.Fprintf(b, "## %s\n", EscapeMarkdown(r.WithScope(r.Verdict.title())))
+	fmt.Fprintf(b, "## %s\n", EscapeMarkdown(r.WithScope(r.Verdict.form().title)))
 	heading, vault := headingOf(r), "Vault "+cmp.Or(r.Target.vault(), "of an unknown version")
 	paragraph(strings.Join(nonEmpty(heading.Where, vault, heading.Started), " · "))
 	for _, text := range slices.Concat(textsOf(slices.Concat(e.First, e.Others), reasonText.full), e.qualifications()) {

@@ -102,7 +102,7 @@ func (s *summary) write(out *screen) {
 func (s *summary) detailed() bool { return s.verbose || len(s.Faults) > 0 }
 
 func (s *summary) writeVerdict(out *screen) {
-	title := strings.ToUpper(s.Verdict.title())
+	title := strings.ToUpper(s.Verdict.form().title)
 	line := "  " + s.WithScope(title)
 	if out.paint.Redraws() { // scripts read this line
 		line = out.paint.Wrap(line, 6)

@@ -68,18 +68,6 @@ type TextList struct {
 	Items []string
 }
 
-// upgradeAnswer returns the verdict in the words of the upgrade commands.
-func (v Verdict) upgradeAnswer() string {
-	switch v {
-	case Certified, VerdictPassed:
-		return "go"
-	case NotCertified:
-		return "no"
-	default:
-		return "cannot tell"
-	}
-}
-
 // WriteUpgrade writes a report that has an [Upgrade] to a directory in artifacts, and links latest-upgrade or
 // latest-drill to that directory. rollback is the text of the rollback script, and may be empty.
 func WriteUpgrade(artifacts string, r *Report, rollback string) error {

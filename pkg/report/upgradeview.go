@@ -135,7 +135,7 @@ func (v upgradeView) Coverage() string {
 
 // upgradeTitle returns the answer. A GO that depends on accepted findings always mentions them.
 func (r *Report) upgradeTitle(accepted []upgradeFinding) string {
-	title := strings.ToUpper(r.Verdict.upgradeAnswer())
+	title := strings.ToUpper(r.Verdict.form().answer)
 	if r.Upgrade.Limited != "" && !denied(r) {
 		title += " (limited)"
 	}

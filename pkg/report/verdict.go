@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,7 +28,7 @@ func Judge(r *Report, required []string) {
 	r.Categories = r.CategoryResults()
 	r.Verdict, r.Reasons = r.evaluate()
 	if r.Upgrade != nil {
-		r.Upgrade.Answer = r.Verdict.upgradeAnswer()
+		r.Upgrade.Answer = r.Verdict.form().answer
 	}
 }
 
@@ -87,17 +88,27 @@ func (r *Report) judged() *Report {
 
 // ExitCode returns the process exit code for a verdict: 0 if certified or the selected checks passed, 1 if not
 // certified, 2 if inconclusive, and 3 for an infrastructure failure.
-func ExitCode(v Verdict) int {
-	switch v {
-	case Certified, VerdictPassed:
-		return 0
-	case NotCertified:
-		return 1
-	case Infrastructure:
-		return 3
-	default:
-		return 2
-	}
+func ExitCode(v Verdict) int { return v.form().exitCode }
+
+// verdictForm is how the outputs present a verdict.
+type verdictForm struct {
+	exitCode int
+	status   Status // provides the color and the symbol
+	title    string
+	answer   string // in the words of the upgrade commands
+}
+
+var verdictForms = map[Verdict]verdictForm{
+	Certified:           {0, Passed, "Certified", "go"},
+	VerdictPassed:       {0, Passed, "Passed", "go"},
+	NotCertified:        {1, Failed, "Not certified", "no"},
+	VerdictInconclusive: {2, Inconclusive, "Inconclusive", "cannot tell"},
+	Infrastructure:      {3, Inconclusive, "No verdict", "cannot tell"},
+}
+
+// form treats an unknown verdict as inconclusive.
+func (v Verdict) form() verdictForm {
+	return cmp.Or(verdictForms[v], verdictForms[VerdictInconclusive])
 }
 
 // failures returns the reasons that prevent certification, and separately the notes that do not.
