@@ -77,17 +77,10 @@ type blockedGroup struct {
 	checks []Check
 }
 
-func blockedGroups(r *Report) []blockedGroup {
-	var groups []blockedGroup
-	for _, c := range inOrder(r.Checks) {
-		if c.Status != Failed || !c.blocked() {
-			continue
-		}
-		i := slices.IndexFunc(groups, func(g blockedGroup) bool { return g.cause == c.BlockedBy })
-		if i < 0 {
-			i, groups = len(groups), append(groups, blockedGroup{cause: c.BlockedBy})
-		}
-		groups[i].checks = append(groups[i].checks, c)
+func blockedGroups(r *Report) (groups []blockedGroup) {
+	blocked := without(inOrder(r.Checks), func(c Check) bool { return c.Status != Failed || !c.blocked() })
+	for _, checks := range groupBy(blocked, func(c Check) string { return c.BlockedBy }) {
+		groups = append(groups, blockedGroup{checks[0].BlockedBy, checks})
 	}
 	return groups
 }

@@ -154,9 +154,9 @@ func pageOf(r *Report, events []timeline.Event) page {
 	p.Top, p.More = p.mostSerious(topFindings)
 	p.Tiles = tilesOf(r, p.Tally, p.Chart)
 	p.Images, p.Found, p.Unseen, p.Traits = facts(r.Target.Images), facts(r.Target.Found), facts(r.Target.Unseen), r.Target.Traits
-	for _, g := range byArea(r.Checks) {
-		a := areaView{Name: areaTitle(g.Area), Tally: r.tallyOf(g.Checks)}
-		for _, c := range g.Checks {
+	for _, checks := range byArea(r.Checks) {
+		a := areaView{Name: areaTitle(checks[0].Area), Tally: r.tallyOf(checks)}
+		for _, c := range checks {
 			view := checkViewOf(c)
 			view.Outcome = r.outcomeOf(view.Check)
 			if acceptance, ok := r.accepted(c); ok {

@@ -74,11 +74,11 @@ func WriteJUnit(path string, r *Report) error {
 // passing. A verdict that no check explains, such as one for lost writes, gets its own case.
 func writeJUnit(b *bytes.Buffer, r *Report) error {
 	all := junitSuites{Name: "vaultproof " + r.Profile, Time: seconds(r.Ended.Sub(r.Started).Seconds())}
-	for _, group := range byArea(r.Checks) {
-		all.Suites = append(all.Suites, junitArea(r, group))
+	for _, checks := range byArea(r.Checks) {
+		all.Suites = append(all.Suites, junitArea(r, checks))
 	}
 	if denied(r) && !slices.ContainsFunc(all.Suites, func(s junitSuite) bool { return s.Failures+s.Errors > 0 }) {
-		all.Suites = append(all.Suites, junitArea(r, areaGroup{"verdict", []Check{verdictOf(r)}}))
+		all.Suites = append(all.Suites, junitArea(r, []Check{verdictOf(r)}))
 	}
 	for _, s := range all.Suites {
 		all.Tests += s.Tests
@@ -111,10 +111,10 @@ func verdictOf(r *Report) Check {
 	return c
 }
 
-func junitArea(r *Report, group areaGroup) junitSuite {
+func junitArea(r *Report, checks []Check) junitSuite {
 	s := junitSuite{
-		Name:      group.Area,
-		Tests:     len(group.Checks),
+		Name:      checks[0].Area,
+		Tests:     len(checks),
 		Timestamp: r.Started.UTC().Format(time.RFC3339),
 		Properties: []junitProperty{
 			{"runId", r.RunID}, {"profile", r.Profile}, {"seed", strconv.FormatInt(r.Seed, 10)}, {"verdict", string(r.Verdict)},
@@ -125,7 +125,7 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 		s.Properties = append(s.Properties, junitProperty{"answer", r.upgradeTitle(accepted)})
 	}
 	total := 0.0
-	for _, c := range group.Checks {
+	for _, c := range checks {
 		testCase := junitCase{Name: c.ID + " " + c.Assertion, Class: c.Area, Time: seconds(c.Seconds)}
 		total += c.Seconds
 		properties := []junitProperty{{"level", c.Level}}

@@ -52,21 +52,18 @@ func sortedIDs(ids []string) []string {
 	return slices.Compact(sorted)
 }
 
-// areaGroup is an area with its checks.
-type areaGroup struct {
-	Area   string
-	Checks []Check
-}
-
-// byArea groups checks that are already sorted by area.
-func byArea(checks []Check) []areaGroup {
-	var groups []areaGroup
-	for _, c := range checks {
-		if n := len(groups); n == 0 || groups[n-1].Area != c.Area {
-			groups = append(groups, areaGroup{Area: c.Area})
+// groupBy groups the items that have the same key, in the order of their first appearance. No group is empty.
+func groupBy[T any, K comparable](all []T, key func(T) K) (groups [][]T) {
+	index := map[K]int{}
+	for _, one := range all {
+		i, known := index[key(one)]
+		if !known {
+			i, groups = len(groups), append(groups, nil)
+			index[key(one)] = i
 		}
-		g := &groups[len(groups)-1]
-		g.Checks = append(g.Checks, c)
+		groups[i] = append(groups[i], one)
 	}
 	return groups
 }
+
+func byArea(checks []Check) [][]Check { return groupBy(checks, func(c Check) string { return c.Area }) }

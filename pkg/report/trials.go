@@ -16,13 +16,8 @@ type Trials struct {
 // TrialsOf groups faults by check and kind, and sorts the groups by the same keys.
 func TrialsOf(faults []Fault) []Trials {
 	var all []Trials
-	for _, f := range inTime(faults) {
-		i := slices.IndexFunc(all, func(t Trials) bool { return t.Check == f.Check && t.Kind == f.Kind })
-		if i < 0 {
-			i = len(all)
-			all = append(all, Trials{Check: f.Check, Kind: f.Kind})
-		}
-		all[i].Faults = append(all[i].Faults, f)
+	for _, same := range groupBy(inTime(faults), func(f Fault) [2]string { return [2]string{f.Check, f.Kind} }) {
+		all = append(all, Trials{same[0].Check, same[0].Kind, same})
 	}
 	slices.SortStableFunc(all, func(a, b Trials) int {
 		return cmp.Or(cmp.Compare(a.Check, b.Check), cmp.Compare(a.Kind, b.Kind))
@@ -32,15 +27,11 @@ func TrialsOf(faults []Fault) []Trials {
 
 // ByRole separates the trials that hit the active pod, which come first, from those that hit only standbys. The latter
 // rarely cause an outage, so a common median would hide the former. No result is empty.
-func (t Trials) ByRole() []Trials {
-	var parts []Trials
-	for _, standby := range []bool{false, true} {
-		part := t
-		part.Faults = slices.DeleteFunc(slices.Clone(t.Faults), func(f Fault) bool { return f.Standby != standby })
-		if len(part.Faults) > 0 {
-			parts = append(parts, part)
-		}
+func (t Trials) ByRole() (parts []Trials) {
+	for _, faults := range groupBy(t.Faults, func(f Fault) bool { return f.Standby }) {
+		parts = append(parts, Trials{t.Check, t.Kind, faults})
 	}
+	slices.SortFunc(parts, func(a, b Trials) int { return trueFirst(!a.Faults[0].Standby, !b.Faults[0].Standby) })
 	return parts
 }
 
