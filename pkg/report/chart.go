@@ -105,8 +105,8 @@ func bandsOf(r *Report, events []timeline.Event, at func(time.Time) float64, end
 		reported[f.ID] = true
 		b := band{ID: f.ID, Kind: f.Kind, Target: f.Target, From: at(f.InjectedAt), To: end}
 		for _, p := range f.Phases.list() {
-			if p.at != nil {
-				b.Marks = append(b.Marks, mark{p.name, round(b.From + *p.at)})
+			if p.MS != nil {
+				b.Marks = append(b.Marks, mark{p.Name, round(b.From + *p.MS)})
 			}
 		}
 		if !f.RecoveredAt.IsZero() {

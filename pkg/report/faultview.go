@@ -176,8 +176,8 @@ func faultViewOf(f Fault, scale float64) faultView {
 		v.Figures = append(v.Figures, fact{"outage began", span(f.sinceInjection(f.intervals()[0].Start))})
 	}
 	for _, p := range f.Phases.list() {
-		if p.at != nil {
-			v.Figures = append(v.Figures, fact{p.name, span(*p.at)})
+		if p.MS != nil {
+			v.Figures = append(v.Figures, fact{p.Name, span(*p.MS)})
 		}
 	}
 	if f.Witnessed() && !f.WitnessedAt.IsZero() {

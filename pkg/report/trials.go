@@ -61,11 +61,15 @@ type Milestone struct {
 
 // Milestones returns the outage, followed by the phases in their usual order.
 func (f Fault) Milestones() []Milestone {
-	all := []Milestone{{"outage", &f.OutageMS}}
-	for _, p := range f.Phases.list() {
-		all = append(all, Milestone{p.name, p.at})
+	return append([]Milestone{{"outage", &f.OutageMS}}, f.Phases.list()...)
+}
+
+// list returns all phases in the order in which they usually happen.
+func (p Phases) list() []Milestone {
+	return []Milestone{
+		{"detected", p.Detected}, {"elected", p.Elected}, {"labelled", p.Labelled},
+		{"routed", p.Routed}, {"first write", p.FirstWrite}, {"unsealed", p.Unsealed},
 	}
-	return all
 }
 
 // Spread summarizes a set of timings in milliseconds.

@@ -128,9 +128,10 @@ func tidy(r *Report) *Report {
 	for i := range t.Faults {
 		f := &t.Faults[i]
 		f.OutageMS, f.BudgetMS = finite(f.OutageMS), finite(f.BudgetMS)
-		for _, phase := range f.Phases.list() {
-			if phase.at != nil && *phase.at != finite(*phase.at) {
-				phase.clear()
+		p := &f.Phases
+		for _, ms := range []**float64{&p.Detected, &p.Elected, &p.Labelled, &p.Routed, &p.FirstWrite, &p.Unsealed} {
+			if *ms != nil && **ms != finite(**ms) {
+				*ms = nil
 			}
 		}
 	}
