@@ -12,23 +12,22 @@ import (
 )
 
 type junitSuites struct {
-	XMLName  xml.Name     `xml:"testsuites"`
-	Name     string       `xml:"name,attr"`
-	Tests    int          `xml:"tests,attr"`
-	Failures int          `xml:"failures,attr"`
-	Errors   int          `xml:"errors,attr"`
-	Skipped  int          `xml:"skipped,attr"`
-	Time     string       `xml:"time,attr"`
-	Suites   []junitSuite `xml:"testsuite"`
+	XMLName xml.Name `xml:"testsuites"`
+	junitTotals
+	Suites []junitSuite `xml:"testsuite"`
+}
+
+type junitTotals struct {
+	Name     string `xml:"name,attr"`
+	Tests    int    `xml:"tests,attr"`
+	Failures int    `xml:"failures,attr"`
+	Errors   int    `xml:"errors,attr"`
+	Skipped  int    `xml:"skipped,attr"`
+	Time     string `xml:"time,attr"`
 }
 
 type junitSuite struct {
-	Name       string          `xml:"name,attr"`
-	Tests      int             `xml:"tests,attr"`
-	Failures   int             `xml:"failures,attr"`
-	Errors     int             `xml:"errors,attr"`
-	Skipped    int             `xml:"skipped,attr"`
-	Time       string          `xml:"time,attr"`
+	junitTotals
 	Timestamp  string          `xml:"timestamp,attr"`
 	Properties []junitProperty `xml:"properties>property"`
 	Cases      []junitCase     `xml:"testcase"`
@@ -40,18 +39,14 @@ type junitProperty struct {
 }
 
 type junitCase struct {
-	Name       string           `xml:"name,attr"`
-	Class      string           `xml:"classname,attr"`
-	Time       string           `xml:"time,attr"`
-	Properties *junitProperties `xml:"properties"`
-	Failure    *junitMessage    `xml:"failure"`
-	Error      *junitMessage    `xml:"error"`
-	Skipped    *junitMessage    `xml:"skipped"`
-	Output     string           `xml:"system-out,omitempty"`
-}
-
-type junitProperties struct {
-	List []junitProperty `xml:"property"`
+	Name       string          `xml:"name,attr"`
+	Class      string          `xml:"classname,attr"`
+	Time       string          `xml:"time,attr"`
+	Properties []junitProperty `xml:"properties>property"`
+	Failure    *junitMessage   `xml:"failure"`
+	Error      *junitMessage   `xml:"error"`
+	Skipped    *junitMessage   `xml:"skipped"`
+	Output     string          `xml:"system-out,omitempty"`
 }
 
 type junitMessage struct {
@@ -150,50 +145,48 @@ func junitArea(r *Report, checks []Check) junitSuite {
 		if r.leftUntested(c) {
 			properties = append(properties, junitProperty{"notTested", "true"})
 		}
-		testCase.Properties = &junitProperties{properties}
+		testCase.Properties = properties
 		message := &junitMessage{Message: sentence(reasonOf(c)), Text: c.Reason}
-		acceptance, accepted := r.accepted(c)
-		switch {
-		case c.Status == Passed:
-		case accepted:
-			message.Message = sentence(acceptance.String())
-			testCase.Skipped = message
-			s.Skipped++
-		case r.Upgrade != nil && !blocks(r, c): // a pipeline must not show a failure next to GO
-			testCase.Skipped = message
-			s.Skipped++
-		case c.Status == Failed:
-			if c.blocked() && r.has(c.BlockedBy, Failed) { // the cause is the one failure
-				message.Type, message.Message = Blocked, "blocked by "+c.BlockedBy+": "+message.Message
-				testCase.Skipped = message
-				s.Skipped++
-				break
-			}
-			message.Type = c.Level
-			message.Text += "\nsource: " + c.Source
+		switch message.classify(r, c) {
+		case Failed:
 			testCase.Failure = message
 			s.Failures++
-		case c.Status == Skipped:
-			if denied(r) && blocks(r, c) && (len(r.Chosen) == 0 || slices.Contains(r.Chosen, c.ID)) {
-				message.Type = string(Skipped)
-				testCase.Error = message
-				s.Errors++
-				break
-			}
-			if !c.applicable() {
-				message.Type, message.Message = NotApplicable, r.outcomeOf(c)+": "+message.Message
-			}
-			testCase.Skipped = message
-			s.Skipped++
-		default:
-			message.Type = string(Inconclusive)
+		case Inconclusive:
 			testCase.Error = message
 			s.Errors++
+		case Skipped:
+			testCase.Skipped = message
+			s.Skipped++
 		}
 		s.Cases = append(s.Cases, testCase)
 	}
 	s.Time = seconds(total)
 	return s
+}
+
+// classify completes the message of a check, and returns the status that a pipeline must show for it.
+func (m *junitMessage) classify(r *Report, c Check) Status {
+	switch acceptance, accepted := r.accepted(c); {
+	case c.Status == Passed:
+		return Passed
+	case accepted:
+		m.Message = sentence(acceptance.String())
+	case r.Upgrade != nil && !blocks(r, c): // a pipeline must not show a failure next to GO
+	case c.Status == Failed && c.blocked() && r.has(c.BlockedBy, Failed): // the cause is the one failure
+		m.Type, m.Message = Blocked, "blocked by "+c.BlockedBy+": "+m.Message
+	case c.Status == Failed:
+		m.Type, m.Text = c.Level, m.Text+"\nsource: "+c.Source
+		return Failed
+	case c.Status != Skipped:
+		m.Type = string(Inconclusive)
+		return Inconclusive
+	case denied(r) && blocks(r, c) && (len(r.Chosen) == 0 || slices.Contains(r.Chosen, c.ID)):
+		m.Type = string(Skipped)
+		return Inconclusive
+	case !c.applicable():
+		m.Type, m.Message = NotApplicable, r.outcomeOf(c)+": "+m.Message
+	}
+	return Skipped
 }
 
 func seconds(s float64) string {
