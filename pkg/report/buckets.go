@@ -1,9 +1,7 @@
 package report
 
 import (
-	"cmp"
 	"encoding/binary"
-	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -107,7 +105,7 @@ func (c *collector) close() {
 	for _, times := range c.why {
 		failed += times
 	}
-	c.b.Bad = append(c.b.Bad, c.slice-c.lastBad, failed, c.index(mostCommon(c.why)))
+	c.b.Bad = append(c.b.Bad, c.slice-c.lastBad, failed, c.index(byCount(c.why)[0]))
 	c.lastBad = c.slice
 	clear(c.why)
 }
@@ -135,14 +133,6 @@ func (c *collector) index(text string) int {
 		c.b.Errors = append(c.b.Errors, text)
 	}
 	return slices.Index(c.b.Errors, text)
-}
-
-// mostCommon returns the text with the highest count, or the alphabetically first one on a tie.
-func mostCommon(counts map[string]int) string {
-	texts := slices.Collect(maps.Keys(counts))
-	return slices.MinFunc(texts, func(a, b string) int {
-		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
-	})
 }
 
 // clientPort matches the part of a network error that differs for each connection.

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -52,8 +53,8 @@ func chartOf(r *Report, events []timeline.Event) *chart {
 			changes = append(changes, events[i])
 		}
 	}
-	from, to, any := extent(r, events)
-	if !any {
+	from, to, found := extent(r, events)
+	if !found {
 		return nil
 	}
 	c := &chart{T0: from.UnixMilli()}
@@ -69,18 +70,11 @@ func chartOf(r *Report, events []timeline.Event) *chart {
 }
 
 // extent returns the time range of the axis: all faults and all events except notes, with a margin.
-func extent(r *Report, events []timeline.Event) (from, to time.Time, any bool) {
+func extent(r *Report, events []timeline.Event) (from, to time.Time, found bool) {
 	see := func(t time.Time) {
-		if t.IsZero() {
-			return
+		if !t.IsZero() {
+			from, to = timeline.Earlier(cmp.Or(from, t), t), timeline.Later(cmp.Or(to, t), t)
 		}
-		if !any || t.Before(from) {
-			from = t
-		}
-		if !any || t.After(to) {
-			to = t
-		}
-		any = true
 	}
 	for _, e := range events {
 		if e.Kind != timeline.Note {
@@ -91,7 +85,7 @@ func extent(r *Report, events []timeline.Event) (from, to time.Time, any bool) {
 		see(f.InjectedAt)
 		see(f.RecoveredAt)
 	}
-	return from.Add(-margin).Truncate(time.Millisecond), to.Add(margin), any
+	return from.Add(-margin).Truncate(time.Millisecond), to.Add(margin), !from.IsZero()
 }
 
 // bandsOf returns the faults in the report, and those that appear only in the events because the run died.

@@ -70,51 +70,37 @@ func lanesOf(events []timeline.Event, answering []lane, at func(time.Time) float
 
 // terms draws the raft term of each pod while it is the active one.
 func terms(events []timeline.Event, at func(time.Time) float64, end float64) []lane {
-	return lanes(timeline.Subjects(events, timeline.Term), func(l *lane) {
-		for _, e := range events {
-			switch {
-			case e.Subject != l.Name:
-			case e.Kind == timeline.Term:
-				l.become(at(e.At), e.Value, "on")
-			case e.Kind == timeline.Leader && e.Value != "active" && len(l.Spans) > 0:
-				l.become(at(e.At), e.Value, "off")
-			}
+	return lanes(timeline.Subjects(events, timeline.Term), events, func(l *lane, e timeline.Event) {
+		switch {
+		case e.Subject != l.Name:
+		case e.Kind == timeline.Term:
+			l.become(state{at(e.At), end, e.Value, "on"})
+		case e.Kind == timeline.Leader && e.Value != "active" && len(l.Spans) > 0:
+			l.become(state{at(e.At), end, e.Value, "off"})
 		}
-		l.close(end)
 	})
 }
 
 func states(events []timeline.Event, kind timeline.Kind, at func(time.Time) float64, end float64) []lane {
-	return lanes(timeline.Subjects(events, kind), func(l *lane) {
-		for _, e := range events {
-			if e.Kind != kind || e.Subject != l.Name {
-				continue
-			}
-			l.become(at(e.At), e.Value, cmp.Or(laneStyles[kind][e.Value], "gone"))
+	return lanes(timeline.Subjects(events, kind), events, func(l *lane, e timeline.Event) {
+		if e.Kind == kind && e.Subject == l.Name {
+			l.become(state{at(e.At), end, e.Value, cmp.Or(laneStyles[kind][e.Value], "gone")})
 		}
-		l.close(end)
 	})
 }
 
 func endpoints(events []timeline.Event, service string, at func(time.Time) float64, end float64) []lane {
+	events = without(events, func(e timeline.Event) bool { return e.Kind != timeline.Endpoints || e.Subject != service })
 	var pods []string
 	for _, e := range events {
-		if e.Kind == timeline.Endpoints && e.Subject == service {
-			pods = append(pods, ready(e)...)
-		}
+		pods = append(pods, ready(e)...)
 	}
-	return lanes(sortedIDs(pods), func(l *lane) {
-		for _, e := range events {
-			if e.Kind != timeline.Endpoints || e.Subject != service {
-				continue
-			}
-			if slices.Contains(ready(e), l.Name) {
-				l.become(at(e.At), "ready", "on")
-			} else {
-				l.become(at(e.At), "not ready", "off")
-			}
+	return lanes(sortedIDs(pods), events, func(l *lane, e timeline.Event) {
+		if slices.Contains(ready(e), l.Name) {
+			l.become(state{at(e.At), end, "ready", "on"})
+		} else {
+			l.become(state{at(e.At), end, "not ready", "off"})
 		}
-		l.close(end)
 	})
 }
 
@@ -128,7 +114,7 @@ func ready(e timeline.Event) []string {
 const servingGap = 250.0
 
 // answers returns the periods in which each pod served requests, as observed by the clients.
-func answers(events []timeline.Event, at func(time.Time) float64) []lane {
+func answers(events []timeline.Event, at func(time.Time) float64) (rows []lane) {
 	spans := map[string][]state{}
 	for _, e := range events {
 		if e.Kind != timeline.Operation || !e.OK || e.Value == "" {
@@ -144,35 +130,34 @@ func answers(events []timeline.Event, at func(time.Time) float64) []lane {
 		}
 		spans[e.Value] = s
 	}
-	return lanes(slices.Sorted(maps.Keys(spans)), func(l *lane) { l.Spans = spans[l.Name] })
+	for _, pod := range slices.Sorted(maps.Keys(spans)) {
+		rows = append(rows, lane{pod, spans[pod]})
+	}
+	return rows
 }
 
-func lanes(names []string, fill func(*lane)) []lane {
-	rows := make([]lane, len(names))
-	for i, name := range names {
-		rows[i] = lane{Name: name, Spans: []state{}}
-		fill(&rows[i])
+// lanes returns a row for each pod, to which it applies every event.
+func lanes(pods []string, events []timeline.Event, apply func(*lane, timeline.Event)) []lane {
+	rows := make([]lane, len(pods))
+	for i, pod := range pods {
+		rows[i] = lane{Name: pod, Spans: []state{}}
+		for _, e := range events {
+			apply(&rows[i], e)
+		}
 	}
 	return rows
 }
 
 // become ends the current state and starts a new one. A repeated value continues the current state.
-func (l *lane) become(at float64, value, style string) {
+func (l *lane) become(next state) {
 	if n := len(l.Spans); n > 0 {
 		last := &l.Spans[n-1]
-		if last.Value == value {
+		if last.Value == next.Value {
 			return
 		}
-		last.To = at
+		last.To = next.From
 	}
-	l.Spans = append(l.Spans, state{From: at, Value: value, Look: style})
-}
-
-// close ends the last state at the end of the run.
-func (l *lane) close(end float64) {
-	if n := len(l.Spans); n > 0 {
-		l.Spans[n-1].To = end
-	}
+	l.Spans = append(l.Spans, next)
 }
 
 // podsOf returns every pod that has a row, sorted.

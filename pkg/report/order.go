@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -67,3 +68,10 @@ func groupBy[T any, K comparable](all []T, key func(T) K) (groups [][]T) {
 }
 
 func byArea(checks []Check) [][]Check { return groupBy(checks, func(c Check) string { return c.Area }) }
+
+// byCount returns the texts with the highest count first, and alphabetically on a tie.
+func byCount[N int | int64](counts map[string]N) []string {
+	return slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
+	})
+}

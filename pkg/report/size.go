@@ -1,10 +1,7 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 )
 
@@ -89,8 +86,6 @@ func (s *Size) String() string {
 
 // mountTypes lists the mounts by type, the most frequent first.
 func (s *Size) mountTypes() string {
-	types := slices.SortedFunc(maps.Keys(s.Mounts), func(a, b string) int {
-		return cmp.Or(cmp.Compare(s.Mounts[b], s.Mounts[a]), cmp.Compare(a, b))
-	})
+	types := byCount(s.Mounts)
 	return strings.Join(textsOf(types, func(t string) string { return fmt.Sprintf("%s %d", t, s.Mounts[t]) }), ", ")
 }
