@@ -49,14 +49,8 @@ func WriteAccepted(path string, r *Report, now time.Time) (n int, err error) {
 	for _, a := range entries {
 		// Every escape that %q writes is also one of YAML's double-quoted style.
 		fmt.Fprintf(text, "- check: %q\n", a.Check)
-		if a.Cause != "" {
-			fmt.Fprintf(text, "  cause: %q\n", Redact([]byte(a.Cause)))
-		}
-		if a.Object != "" {
-			fmt.Fprintf(text, "  object: %q\n", Redact([]byte(a.Object)))
-		}
-		if a.Detail != "" {
-			fmt.Fprintf(text, "  detail: %q\n", Redact([]byte(a.Detail)))
+		for _, optional := range withValues([]fact{{"cause", a.Cause}, {"object", a.Object}, {"detail", a.Detail}}) {
+			fmt.Fprintf(text, "  %s: %q\n", optional.Name, Redact([]byte(optional.Value)))
 		}
 		fmt.Fprintf(text, "  reason: %q\n  owner: %q\n  until: %q\n", Redact([]byte(a.Reason)), Redact([]byte(a.Owner)), a.Until)
 	}

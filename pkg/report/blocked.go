@@ -30,8 +30,8 @@ func (e BlockedError) Error() string { return e.Reason }
 // WithCause returns c marked as blocked if err, the error that the check returned, is a [BlockedError].
 // Otherwise it returns c unchanged.
 func (c Check) WithCause(err error) Check {
-	var blocked BlockedError
-	if !errors.As(err, &blocked) || blocked.By == c.ID || c.Status != Failed && c.Status != Skipped {
+	blocked, is := errors.AsType[BlockedError](err)
+	if !is || blocked.By == c.ID || c.Status != Failed && c.Status != Skipped {
 		return c
 	}
 	c.BlockedBy = blocked.By
@@ -54,6 +54,14 @@ func (c Check) findingID() string {
 // has reports whether the check with this id ended with status.
 func (r *Report) has(id string, status Status) bool {
 	return slices.ContainsFunc(r.Checks, func(c Check) bool { return c.ID == id && c.Status == status })
+}
+
+// check returns the result with this ID. For a check that the report lacks, only the ID is set.
+func (r *Report) check(id string) Check {
+	if i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == id }); i >= 0 {
+		return r.Checks[i]
+	}
+	return Check{ID: id}
 }
 
 // unblock makes a check a finding of its own if its cause passed: that cause explains nothing.

@@ -62,14 +62,6 @@ func (c Check) Category() Category {
 	return cmp.Or(categoryByID[c.ID], categoryByPrefix[prefix], categoryByArea[strings.ToLower(c.Area)], Operations)
 }
 
-// categoryOf also works for a check that is required and missing from the report.
-func (r *Report) categoryOf(id string) Category {
-	if i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == id }); i >= 0 {
-		return r.Checks[i].Category()
-	}
-	return Check{ID: id}.Category()
-}
-
 // CategoryStatus is the result of one category.
 type CategoryStatus string
 
@@ -123,7 +115,7 @@ func (r *Report) CategoryResults() []CategoryResult {
 // only returns the part of the report that concerns one category. What concerns the entire run, such as
 // an interruption, stays in every part.
 func (r *Report) only(category Category) *Report {
-	other := func(id string) bool { return r.categoryOf(id) != category }
+	other := func(id string) bool { return r.check(id).Category() != category }
 	part := *r
 	part.Checks = without(r.Checks, func(c Check) bool { return c.Category() != category })
 	part.Required = without(r.Required, other)

@@ -21,13 +21,8 @@ func (t Target) vault() string { return strings.Join(nonEmpty(t.VaultVersion, t.
 
 // where names the cluster, the context and the namespace, as far as they are known.
 func (t Target) where() string {
-	var parts []string
-	for _, part := range []fact{{"cluster", t.Cluster}, {"context", t.Context}, {"namespace", t.Namespace}} {
-		if part.Value != "" {
-			parts = append(parts, part.Name+" "+part.Value)
-		}
-	}
-	return Capitalized(strings.Join(parts, ", "))
+	parts := withValues([]fact{{"cluster", t.Cluster}, {"context", t.Context}, {"namespace", t.Namespace}})
+	return Capitalized(strings.Join(textsOf(parts, func(part fact) string { return part.Name + " " + part.Value }), ", "))
 }
 
 // span formats a duration in milliseconds for display: 340 ms, 2.31 s, 1 min 12 s.

@@ -64,12 +64,7 @@ func guideOf(r *Report) (sections []guideSection) {
 func (item recommendation) evaluate(r *Report) guideResult {
 	seen := map[guideResult]bool{}
 	for _, id := range item.Checks {
-		i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == id })
-		if i < 0 {
-			seen[guideNotChecked] = true
-		} else {
-			seen[item.resultOf(r, r.Checks[i])] = true
-		}
+		seen[item.resultOf(r, r.check(id))] = true
 	}
 	switch {
 	case seen[guideFailed]:

@@ -106,8 +106,7 @@ func seriesViewOf(root string, runs []*Report) seriesView {
 func runViewOf(root string, r *Report) runView {
 	v := runView{Report: r, When: r.Started.UTC().Format(historyTime)}
 	if r.Upgrade != nil {
-		_, accepted, _ := r.upgradeFindings()
-		v.Title, v.Headline = r.upgradeTitle(accepted), r.Profile
+		v.Title, v.Headline = r.upgradeTitle(), r.Profile
 	} else {
 		v.Title, v.Headline = r.withAccepted(r.Verdict.form().title), r.headline()
 	}
@@ -151,9 +150,7 @@ func changedChecks(runs []*Report) (changed []gridRow) {
 				row.Cells[i] = cellOf(Skipped, c.Outcome())
 				continue
 			}
-			if marks[c.Status] == "" {
-				c.Status = Inconclusive
-			}
+			c.Status = c.Status.known()
 			result := string(c.Status)
 			if c.Status != Passed && c.Reason != "" {
 				result += ": " + first(c.Reason)

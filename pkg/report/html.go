@@ -2,7 +2,6 @@ package report
 
 import (
 	"bytes"
-	"cmp"
 	"embed"
 	"fmt"
 	"html/template"
@@ -71,6 +70,8 @@ type upgradePage struct {
 }
 
 type fact struct{ Name, Value string }
+
+func withValues(all []fact) []fact { return without(all, func(f fact) bool { return f.Value == "" }) }
 
 // facts returns the entries of a map, sorted by name.
 func facts(of map[string]string) []fact {
@@ -215,28 +216,20 @@ func leadOf(r *Report, t tally, e explanation) string {
 }
 
 func factsOf(r *Report) []fact {
-	var facts []fact
-	add := func(name, value string) {
-		if value != "" {
-			facts = append(facts, fact{name, value})
-		}
+	var size, mounts, machine string
+	if s := r.Target.Size; s != nil {
+		size, mounts = s.String(), s.mountTypes()
 	}
-	add("Cluster", r.Target.Cluster)
-	add("Vault", r.Target.vault())
-	if size := r.Target.Size; size != nil {
-		add("Size", size.String())
-		add("Mounts", size.mountTypes())
-	}
-	add("Kubernetes", r.Target.KubernetesVersion)
-	add("Namespace", r.Target.Namespace)
-	add("Profile", r.Profile)
-	add("Seed", fmt.Sprint(r.Seed))
 	if c := r.Capacity; c != nil {
-		add("Machine", fmt.Sprintf("CPU contention %.1f× before the first fault; load of %.0f requests per second", c.Contention, c.Rate))
+		machine = fmt.Sprintf("CPU contention %.1f× before the first fault; load of %.0f requests per second",
+			c.Contention, c.Rate)
 	}
-	add("Run", r.RunID)
-	add("Time", r.Started.UTC().Format(time.TimeOnly)+" – "+r.Ended.UTC().Format(time.TimeOnly)+" UTC")
-	return facts
+	return withValues([]fact{
+		{"Cluster", r.Target.Cluster}, {"Vault", r.Target.vault()}, {"Size", size}, {"Mounts", mounts},
+		{"Kubernetes", r.Target.KubernetesVersion}, {"Namespace", r.Target.Namespace},
+		{"Profile", r.Profile}, {"Seed", fmt.Sprint(r.Seed)}, {"Machine", machine}, {"Run", r.RunID},
+		{"Time", r.Started.UTC().Format(time.TimeOnly) + " – " + r.Ended.UTC().Format(time.TimeOnly) + " UTC"},
+	})
 }
 
 // nodesOf lists the nodes, one per line.
@@ -254,9 +247,7 @@ func areaTitle(area string) string {
 }
 
 func checkViewOf(c Check) checkView {
-	if marks[c.Status] == "" {
-		c.Status = Inconclusive
-	}
+	c.Status = c.Status.known()
 	v := checkView{Check: c, Mark: markOf(c), Class: string(c.Status)}
 	if c.blocked() {
 		v.Class = string(Skipped)
@@ -283,6 +274,14 @@ var trialName = regexp.MustCompile(`^trial[0-9]+_`)
 
 var marks = map[Status]string{Passed: "✓", Failed: "✕", Skipped: "–", Inconclusive: "?"}
 
+// known treats an unknown status as Inconclusive.
+func (s Status) known() Status {
+	if marks[s] == "" {
+		return Inconclusive
+	}
+	return s
+}
+
 // markOf returns the symbol for a check's result.
 func markOf(c Check) string {
 	if !c.applicable() {
@@ -291,5 +290,5 @@ func markOf(c Check) string {
 	if c.blocked() {
 		return marks[Skipped]
 	}
-	return cmp.Or(marks[c.Status], marks[Inconclusive])
+	return marks[c.Status.known()]
 }

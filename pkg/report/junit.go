@@ -116,8 +116,7 @@ func junitArea(r *Report, checks []Check) junitSuite {
 		},
 	}
 	if r.Upgrade != nil {
-		_, accepted, _ := r.upgradeFindings()
-		s.Properties = append(s.Properties, junitProperty{"answer", r.upgradeTitle(accepted)})
+		s.Properties = append(s.Properties, junitProperty{"answer", r.upgradeTitle()})
 	}
 	total := 0.0
 	for _, c := range checks {

@@ -34,7 +34,7 @@ func (r *Report) failoverTile() tile {
 		t.Note = fmt.Sprintf("%s of %s, %s", longest.Kind, longest.Target, t.Note)
 	}
 
-	if longest.Unjudged != "" {
+	if longest.unjudged() {
 		t.Note += "; the timing is unreliable"
 	}
 	return t

@@ -13,9 +13,7 @@ import (
 
 // details returns the lines that follow the observations of a finding.
 func (f upgradeFinding) details() (lines []string) {
-	if f.Acceptance != "" {
-		lines = append(lines, f.Acceptance)
-	}
+	lines = nonEmpty(f.Acceptance)
 	if f.Fix != "" {
 		lines = append(lines, sentence("Fix: "+f.Fix))
 	}

@@ -48,7 +48,7 @@ type upgradeFinding struct {
 func upgradeViewOf(r *Report) upgradeView {
 	u := r.Upgrade
 	breaks, accepted, warnings := r.upgradeFindings()
-	v := upgradeView{Report: r, Title: r.upgradeTitle(accepted), Tiles: r.upgradeTiles()}
+	v := upgradeView{Report: r, Title: r.upgradeTitle(), Tiles: r.upgradeTiles()}
 	v.Subject = cmp.Or(u.Text.Subject, u.subject())
 	if u.Failover != nil {
 		var unreported []upgradeFinding
@@ -66,9 +66,7 @@ func upgradeViewOf(r *Report) upgradeView {
 		v.describeDrill()
 	}
 
-	if r.Broken != "" {
-		v.Reasons = append(v.Reasons, r.Broken)
-	}
+	v.Reasons = append(v.Reasons, nonEmpty(r.Broken)...)
 	if r.Interrupted != "" {
 		v.Reasons = append(v.Reasons, "The run was interrupted: "+r.Interrupted)
 	}
@@ -93,10 +91,7 @@ func upgradeViewOf(r *Report) upgradeView {
 	for _, reason := range open.reasons {
 		v.Reasons = append(v.Reasons, english.List(open.ids[reason])+": "+reason)
 	}
-	v.Reasons = sentences(slices.Concat(v.Reasons, r.Conditions))
-	if u.Limited != "" {
-		v.Reasons = append(v.Reasons, sentence(u.Limited))
-	}
+	v.Reasons = sentences(slices.Concat(v.Reasons, r.Conditions, nonEmpty(u.Limited)))
 	if r.Verdict == NotCertified && !u.Performed {
 		// Below the number of blocking findings, the reasons would appear to be those findings.
 		v.NotChecked, v.Reasons = append(v.Reasons, v.NotChecked...), nil
@@ -134,7 +129,8 @@ func (v upgradeView) Coverage() string {
 }
 
 // upgradeTitle returns the answer. A GO that depends on accepted findings always mentions them.
-func (r *Report) upgradeTitle(accepted []upgradeFinding) string {
+func (r *Report) upgradeTitle() string {
+	_, accepted, _ := r.upgradeFindings()
 	title := strings.ToUpper(r.Verdict.form().answer)
 	if r.Upgrade.Limited != "" && !denied(r) {
 		title += " (limited)"
@@ -285,14 +281,12 @@ func (r *Report) upgradeTiles() []tile {
 	default:
 		outage.Value, outage.Note = span(*u.OutageMS), "budget "+span(u.BudgetMS)
 	}
-	tiles := []tile{outage}
-	if u.OutageMS == nil && u.Text.Subject != "" { // the step may not measure one
-		tiles = nil
+	var tiles []tile
+	onKind := u.Failover != nil && len(r.Faults) > 0
+	if u.OutageMS != nil || u.Text.Subject == "" && !onKind { // a step with its own subject may not measure one
+		tiles = append(tiles, outage)
 	}
-	if u.Failover != nil && len(r.Faults) > 0 {
-		if u.OutageMS == nil {
-			tiles = nil
-		}
+	if onKind {
 		tiles = append(tiles, r.failoverTile())
 	}
 	if u.Writes > 0 {

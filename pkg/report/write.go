@@ -114,10 +114,8 @@ func tidy(r *Report) *Report {
 	t.Checks = append([]Check{}, inOrder(r.Checks)...)
 	t.Faults = append([]Fault{}, inTime(r.Faults)...)
 	t.Target.Nodes = append([]Node{}, r.Target.Nodes...)
-	t.Target.Images = maps.Clone(r.Target.Images)
-	if t.Target.Images == nil {
-		t.Target.Images = map[string]string{}
-	}
+	t.Target.Images = map[string]string{}
+	maps.Copy(t.Target.Images, r.Target.Images)
 	for i := range t.Checks {
 		c := &t.Checks[i]
 		c.Seconds = finite(c.Seconds)
