@@ -1,7 +1,7 @@
 package report
 
 import (
-	"fmt"
+	"cmp"
 	"strings"
 )
 
@@ -25,22 +25,17 @@ func (t Target) where() string {
 	return Capitalized(strings.Join(textsOf(parts, func(part fact) string { return part.Name + " " + part.Value }), ", "))
 }
 
-// span formats a duration in milliseconds for display: 340 ms, 2.31 s, 1 min 12 s.
-func span(ms float64) string {
-	switch {
-	case ms < 0:
-		return "−" + span(-ms)
-	case ms < 9.95:
-		return strings.TrimSuffix(fmt.Sprintf("%.1f", ms), ".0") + " ms"
-	case ms < 999.5:
-		return fmt.Sprintf("%.0f ms", ms)
-	case ms < 59_950:
-		return strings.TrimSuffix(fmt.Sprintf("%.2f", ms/1000), ".00") + " s"
-	default:
-		s := int(ms/1000 + 0.5)
-		if s >= 3600 {
-			return fmt.Sprintf("%d h %d min", s/3600, s%3600/60)
-		}
-		return fmt.Sprintf("%d min %d s", s/60, s%60)
-	}
+// labels are the standard terms for names that are stored in report.json and therefore cannot change.
+var labels = map[string]string{
+	"custody":                   "key store",
+	"entrance":                  "ingress",
+	"fence":                     "stale label correction",
+	"place outside":             "external host",
+	"pod names in answers":      "hostname response header",
+	"route to the active pod":   "active Service",
+	"service of the active pod": "active Service",
+	"services for clients":      "client Services",
 }
+
+// Label returns the name to display for a trait, or for a key of the target's Found and Unseen.
+func Label(name string) string { return cmp.Or(labels[name], name) }

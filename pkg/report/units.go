@@ -66,3 +66,23 @@ func percent(part, complete int) string {
 	}
 	return fmt.Sprintf("%.2f %%", math.Floor(float64(part)/float64(complete)*10_000)/100)
 }
+
+// span formats a duration in milliseconds for display: 340 ms, 2.31 s, 1 min 12 s.
+func span(ms float64) string {
+	switch {
+	case ms < 0:
+		return "−" + span(-ms)
+	case ms < 9.95:
+		return strings.TrimSuffix(fmt.Sprintf("%.1f", ms), ".0") + " ms"
+	case ms < 999.5:
+		return fmt.Sprintf("%.0f ms", ms)
+	case ms < 59_950:
+		return strings.TrimSuffix(fmt.Sprintf("%.2f", ms/1000), ".00") + " s"
+	default:
+		s := int(ms/1000 + 0.5)
+		if s >= 3600 {
+			return fmt.Sprintf("%d h %d min", s/3600, s%3600/60)
+		}
+		return fmt.Sprintf("%d min %d s", s/60, s%60)
+	}
+}
