@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
@@ -143,7 +144,7 @@ func deleteBackup(ctx context.Context, resource dynamic.ResourceInterface, name 
 // adopt adds the new StatefulSet's pod labels to the pods orphaned by its predecessor. Without them, the controller
 // could neither adopt nor recreate those pods.
 func (c *Client) adopt(ctx context.Context, set *unstructured.Unstructured) error {
-	labels, _, err := unstructured.NestedStringMap(set.Object, "spec", "template", "metadata", "labels")
+	wanted, _, err := unstructured.NestedStringMap(set.Object, "spec", "template", "metadata", "labels")
 	if err != nil {
 		return fmt.Errorf("reading the pod labels: %w", err)
 	}
@@ -154,11 +155,12 @@ func (c *Client) adopt(ctx context.Context, set *unstructured.Unstructured) erro
 	}
 	for _, pod := range left.Items {
 		ordinal, found := strings.CutPrefix(pod.GetName(), set.GetName()+"-")
-		if _, err := strconv.Atoi(ordinal); !found || err != nil || metav1.GetControllerOf(&pod) != nil || subset(labels, pod.GetLabels()) {
+		labeled := labels.SelectorFromSet(wanted).Matches(labels.Set(pod.GetLabels()))
+		if _, err := strconv.Atoi(ordinal); !found || err != nil || metav1.GetControllerOf(&pod) != nil || labeled {
 			continue
 		}
 		// The UID makes the patch fail for another pod of that name.
-		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": pod.GetUID(), "labels": labels}})
+		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": pod.GetUID(), "labels": wanted}})
 		if err != nil {
 			return err
 		}
@@ -167,16 +169,6 @@ func (c *Client) adopt(ctx context.Context, set *unstructured.Unstructured) erro
 		}
 	}
 	return nil
-}
-
-// subset reports whether others contains every label in some.
-func subset(some, others map[string]string) bool {
-	for key, value := range some {
-		if others[key] != value {
-			return false
-		}
-	}
-	return true
 }
 
 func paths(fields []Field) string {

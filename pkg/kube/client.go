@@ -76,26 +76,21 @@ func Fast(config *rest.Config) *rest.Config {
 // object. An object that cannot be updated in place is recreated (see Remake), unless it holds data.
 func (c *Client) Apply(ctx context.Context, objects Objects) error {
 	var definitions Objects
-	for _, object := range objects.Sorted() {
-		if len(definitions) > 0 && rankOf(object) > rank["CustomResourceDefinition"] {
+	sorted := objects.Sorted()
+	for i, object := range sorted {
+		if err := c.applyOne(ctx, object); err != nil {
+			return fmt.Errorf("applying %s: %w", String(object), err)
+		}
+		if object.GetKind() != "CustomResourceDefinition" {
+			continue
+		}
+		definitions = append(definitions, object)
+		if i == len(sorted)-1 || sorted[i+1].GetKind() != object.GetKind() {
 			if err := c.WaitEstablished(ctx, definitions); err != nil {
 				return err
 			}
 			c.mapper.Reset()
-			definitions = nil
 		}
-		if err := c.applyOne(ctx, object); err != nil {
-			return fmt.Errorf("applying %s: %w", String(object), err)
-		}
-		if object.GetKind() == "CustomResourceDefinition" {
-			definitions = append(definitions, object)
-		}
-	}
-	if len(definitions) > 0 {
-		if err := c.WaitEstablished(ctx, definitions); err != nil {
-			return err
-		}
-		c.mapper.Reset()
 	}
 	return nil
 }
@@ -149,10 +144,8 @@ const deletedTimeout = 5 * time.Minute
 // Delete deletes the objects that vaultproof manages, in the reverse order of Apply, and waits until they are gone.
 // It skips unmanaged objects.
 func (c *Client) Delete(ctx context.Context, objects Objects) error {
-	sorted := objects.Sorted()
 	var deleted Objects
-	for _, object := range slices.Backward(sorted) {
-
+	for _, object := range slices.Backward(objects.Sorted()) {
 		gone, err := c.deleteOne(ctx, object)
 		if err != nil {
 			return fmt.Errorf("deleting %s: %w", String(object), err)

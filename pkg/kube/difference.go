@@ -24,10 +24,7 @@ type Field struct {
 
 // String returns "path: from -> to".
 func (f Field) String() string {
-	none := func(value string) string {
-		return cmp.Or(value, "(none)")
-	}
-	return f.Path + ": " + none(f.From) + " -> " + none(f.To)
+	return f.Path + ": " + cmp.Or(f.From, "(none)") + " -> " + cmp.Or(f.To, "(none)")
 }
 
 const (

@@ -62,7 +62,7 @@ func HasNamespace(ctx context.Context, client kubernetes.Interface, name string)
 	if err != nil {
 		return false, fmt.Errorf("reading namespace %s: %w", name, err)
 	}
-	return live.Labels[ManagedByLabel] == ManagedBy, nil
+	return Managed(live), nil
 }
 
 // makeNamespace reports whether it created the namespace. Another client may have created it first.
@@ -89,7 +89,7 @@ func OwnNamespace(ctx context.Context, client kubernetes.Interface, name string)
 	if err != nil {
 		return fmt.Errorf("checking the owner of namespace %s: %w", name, err)
 	}
-	if there.Labels[ManagedByLabel] != ManagedBy {
+	if !Managed(there) {
 		return fmt.Errorf("namespace %s: %w", name, ErrForeign)
 	}
 	return ManagedMarks().Prove(there)

@@ -12,7 +12,9 @@ import (
 	"io"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/yaml"
 )
@@ -34,14 +36,13 @@ func Decode(stream []byte) (Objects, error) {
 	reader := utilyaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(stream)))
 	var objects Objects
 	for n := 1; ; n++ {
-		doc, err := reader.Read()
+		encoded, err := reader.Read()
 		if errors.Is(err, io.EOF) {
 			return objects, nil
 		}
-		if err != nil {
-			return nil, fmt.Errorf("reading document %d: %w", n, err)
+		if err == nil {
+			encoded, err = yaml.YAMLToJSONStrict(encoded)
 		}
-		encoded, err := yaml.YAMLToJSONStrict(doc)
 		if err != nil {
 			return nil, fmt.Errorf("reading document %d: %w", n, err)
 		}
@@ -81,12 +82,7 @@ func (o Objects) Find(kind, name string) *unstructured.Unstructured {
 // Manage adds the managed-by label to every object and its pod template.
 func (o Objects) Manage() {
 	for _, object := range o {
-		labels := object.GetLabels()
-		if labels == nil {
-			labels = map[string]string{}
-		}
-		labels[ManagedByLabel] = ManagedBy
-		object.SetLabels(labels)
+		object.SetLabels(labels.Merge(object.GetLabels(), ManagedMarks().Labels))
 		template := []string{"spec", "template", "metadata", "labels"}
 		if podLabels, found, err := unstructured.NestedStringMap(object.Object, template...); err == nil && found {
 			podLabels[ManagedByLabel] = ManagedBy
@@ -96,7 +92,7 @@ func (o Objects) Manage() {
 }
 
 // Managed reports whether vaultproof manages the object.
-func Managed(object *unstructured.Unstructured) bool {
+func Managed(object metav1.Object) bool {
 	return object.GetLabels()[ManagedByLabel] == ManagedBy
 }
 

@@ -68,7 +68,7 @@ func (d deletion) obstacleIn(namespace *corev1.Namespace, object *metav1.Partial
 		return ""
 	}
 	managers := writersOf(object)
-	ours := object.Labels[ManagedByLabel] == ManagedBy || slices.ContainsFunc(managers, isVaultproof) ||
+	ours := Managed(object) || slices.ContainsFunc(managers, isVaultproof) ||
 		slices.Contains(managers, creatorOf(namespace))
 	if manager := operatorOf(object); manager != "" && !(ours && d.evenIfChanged) {
 		return "which was created or changed with " + manager

@@ -20,10 +20,7 @@ import (
 // WaitEstablished waits until the API server serves every definition.
 func (c *Client) WaitEstablished(ctx context.Context, definitions Objects) error {
 	for _, definition := range definitions {
-		err := c.waitFor(ctx, definition, func(live *unstructured.Unstructured) (bool, string) {
-			return established(live), "not established"
-		})
-		if err != nil {
+		if err := c.waitFor(ctx, definition, established); err != nil {
 			return err
 		}
 	}
@@ -101,10 +98,10 @@ func (c *Client) waitGone(ctx context.Context, object *unstructured.Unstructured
 	return nil
 }
 
-func established(definition *unstructured.Unstructured) bool {
+func established(definition *unstructured.Unstructured) (done bool, state string) {
 	return slices.ContainsFunc(Items(definition.Object, "status", "conditions"), func(condition map[string]any) bool {
 		return condition["type"] == "Established" && condition["status"] == "True"
-	})
+	}), "not established"
 }
 
 var rollouts = map[string]func(*unstructured.Unstructured) (bool, string){
