@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 )
 
 // APIServers returns the addresses at which pods reach the Kubernetes API. It includes both the Service and its
@@ -69,3 +72,18 @@ var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
 
 // IsPrivate reports whether an address is from a range that is not routed on the internet.
 func IsPrivate(addr netip.Addr) bool { return addr.IsPrivate() || sharedAddressSpace.Contains(addr) }
+
+// ServerVersion returns the API server's Kubernetes version. It times out after 10 s.
+func ServerVersion(ctx context.Context, c *rest.Config) (*version.Info, error) {
+	c = rest.CopyConfig(c)
+	c.Timeout = 10 * time.Second
+	client, err := kubernetes.NewForConfig(c)
+	if err != nil {
+		return nil, fmt.Errorf("creating a client for %s: %w", c.Host, err)
+	}
+	v, err := client.Discovery().ServerVersion()
+	if err != nil {
+		return nil, fmt.Errorf("cannot reach the API server at %s: check that the cluster is running and reachable from this machine: %w", c.Host, err)
+	}
+	return v, ctx.Err()
+}

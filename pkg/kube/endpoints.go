@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
 )
 
@@ -91,4 +92,10 @@ func Backends(ctx context.Context, client kubernetes.Interface, namespace, servi
 		}
 	}
 	return backends, err
+}
+
+// ServiceSelects reports whether a Service selects a pod in its namespace that has these labels. A Service without a
+// selector selects no pod.
+func ServiceSelects(s *corev1.Service, pod labels.Set) bool {
+	return len(s.Spec.Selector) > 0 && labels.SelectorFromSet(s.Spec.Selector).Matches(pod)
 }

@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
 
 // Placement is what helper pods need to be scheduled and started in a cluster. The zero value changes no pod.
@@ -100,4 +103,30 @@ func CheckToleration(t corev1.Toleration) error {
 		return errors.New("a toleration has no key: set the key of the taint, or use the operator Exists to tolerate all taints")
 	}
 	return nil
+}
+
+// Admits reports whether a node satisfies one of the terms of a node selector.
+func Admits(selector corev1.NodeSelector, n corev1.Node) (bool, error) {
+	admitted, err := nodeaffinity.NewLazyErrorNodeSelector(&selector).Match(&n)
+	if err != nil {
+		return false, fmt.Errorf("parsing the node selector: %w", err)
+	}
+	return admitted, nil
+}
+
+// transientTaintPrefix is the key prefix of the taints that Kubernetes sets, such as for a cordoned or unready node.
+const transientTaintPrefix = "node.kubernetes.io/"
+
+// TakesPods reports whether a node's labels and permanent taints allow pods with the given spec.
+func TakesPods(node *corev1.Node, spec corev1.PodSpec) bool {
+	for _, taint := range node.Spec.Taints {
+		if taint.Effect == corev1.TaintEffectPreferNoSchedule || strings.HasPrefix(taint.Key, transientTaintPrefix) {
+			continue
+		}
+		if !slices.ContainsFunc(spec.Tolerations, func(t corev1.Toleration) bool { return t.ToleratesTaint(logr.Discard(), &taint, false) }) {
+			return false
+		}
+	}
+	admitted, err := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: spec}).Match(node)
+	return admitted && err == nil // the API server rejects invalid selectors
 }
