@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // Set holds the objects of one or more files.
@@ -89,10 +90,7 @@ func (o Object) String() string {
 	if o.GetKind() == "" {
 		return "the values file"
 	}
-	if o.GetNamespace() == "" {
-		return bounded.Printable(o.GetKind() + " " + o.GetName())
-	}
-	return bounded.Printable(o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName())
+	return bounded.Printable(kube.String(o.Unstructured))
 }
 
 // Position returns "FILE:LINE". Control characters are escaped.

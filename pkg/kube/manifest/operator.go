@@ -133,17 +133,16 @@ func operatorWorkload(resource Object, spec map[string]any) Object {
 	}
 	image, _ := spec["image"].(string)
 	labels := map[string]any{"app.kubernetes.io/name": "vault", "vault_cr": resource.GetName()}
-	container := map[string]any{
-		"name": "vault", "image": cmp.Or(image, "hashicorp/vault:latest"), "args": []any{"server"},
-		"env":             list("vaultEnvsConfig", podName("VAULT_K8S_POD_NAME"), podName("POD_NAME")),
-		"volumeMounts":    list("volumeMounts", map[string]any{"name": "vault-config", "mountPath": "/vault/config"}),
-		"securityContext": map[string]any{"capabilities": map[string]any{"add": []any{"IPC_LOCK"}}},
-	}
+	env := list("vaultEnvsConfig", podName("VAULT_K8S_POD_NAME"), podName("POD_NAME"))
 	if spec["raftLeaderAddress"] != nil { // across clusters, the operator advertises the address of the load balancer
 		for _, name := range []string{"VAULT_API_ADDR", "VAULT_CLUSTER_ADDR"} {
-			env, _ := container["env"].([]any)
-			container["env"] = append(env, map[string]any{"name": name, "value": "$(LOAD_BALANCER)"})
+			env = append(env, map[string]any{"name": name, "value": "$(LOAD_BALANCER)"})
 		}
+	}
+	container := map[string]any{
+		"name": "vault", "image": cmp.Or(image, "hashicorp/vault:latest"), "args": []any{"server"}, "env": env,
+		"volumeMounts":    list("volumeMounts", map[string]any{"name": "vault-config", "mountPath": "/vault/config"}),
+		"securityContext": map[string]any{"capabilities": map[string]any{"add": []any{"IPC_LOCK"}}},
 	}
 	fields := map[string]any{
 		"replicas": spec["size"], "selector": map[string]any{"matchLabels": labels}, "volumeClaimTemplates": list("volumeClaimTemplates"),

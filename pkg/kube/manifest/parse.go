@@ -33,8 +33,6 @@ type parser struct {
 	repeated         []repeatedKey // of the object that is being read
 }
 
-func newParser() *parser { return &parser{} }
-
 // noObjects is the error for a file without any Kubernetes object, which a directory may contain.
 type noObjects struct {
 	error

@@ -36,7 +36,7 @@ func read(stdin io.Reader, paths []string, values bool) (*Set, error) {
 	if len(paths) == 0 {
 		return nil, errors.New("no manifests were specified: pass a file, a directory, or - for standard input")
 	}
-	r := reader{parser: newParser(), left: MaxSize, seen: map[string]bool{}, values: values}
+	r := reader{parser: new(parser), left: MaxSize, seen: map[string]bool{}, values: values}
 	for _, path := range paths {
 		err := r.path(stdin, path)
 		if other := (noObjects{}); values && errors.As(err, &other) && other.values != nil {
@@ -61,7 +61,7 @@ func Parse(name string, data []byte) (*Set, error) {
 	if len(data) > MaxSize {
 		return nil, tooLarge(name)
 	}
-	objects, err := newParser().parse(name, data)
+	objects, err := new(parser).parse(name, data)
 	if err != nil {
 		return nil, err
 	}
@@ -264,7 +264,7 @@ func ParseValues(name string, data []byte) (Object, error) {
 	if len(data) > MaxSize {
 		return Object{}, tooLarge(name)
 	}
-	p := newParser()
+	p := new(parser)
 	_, err := p.parse(name, data)
 	switch other := (noObjects{}); {
 	case errors.As(err, &other) && other.empty:

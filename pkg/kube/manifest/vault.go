@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 var (
@@ -116,11 +117,8 @@ var (
 
 // serverContainer returns the name of the container that runs a server; empty if there is none.
 func serverContainer(workload Object) string {
-	value, _, _ := unstructured.NestedFieldNoCopy(workload.Object, "spec", "template", "spec", "containers")
-	containers, _ := value.([]any)
 	var likely string
-	for _, item := range containers {
-		container, _ := item.(map[string]any)
+	for _, container := range kube.Items(workload.Object, "spec", "template", "spec", "containers") {
 		name, _ := container["name"].(string)
 		image, _ := container["image"].(string)
 		command, _, _ := unstructured.NestedStringSlice(container, "command")

@@ -106,12 +106,8 @@ func holdsState(ctx context.Context, client kubernetes.Interface, pod *corev1.Po
 // otherNode returns another node that could get a pod's replacement once the deleted pods are gone, or "". It ignores
 // whether that node is full, which can change at any time.
 func (s *scheduler) otherNode(ctx context.Context, pod *corev1.Pod, deleted []corev1.Pod) (string, error) {
-	nodes, err := s.mountingNodes(ctx, pod)
+	next, nodes, err := s.elsewhere(ctx, pod)
 	if err != nil || len(nodes) == 0 {
-		return "", err
-	}
-	next, err := s.unpinnedReplacement(ctx, pod)
-	if err != nil || next == nil {
 		return "", err
 	}
 	list, err := s.client.CoreV1().Pods(pod.Namespace).List(ctx, metav1.ListOptions{})
@@ -122,24 +118,11 @@ func (s *scheduler) otherNode(ctx context.Context, pod *corev1.Pod, deleted []co
 		return slices.ContainsFunc(deleted, func(other corev1.Pod) bool { return samePod(&p, &other) })
 	}))
 	for _, node := range nodes {
-		refusal, _ := s.refusal(&node, next.Spec)
-		if refusal == "" && cluster.antiAffinityConflict(next, &node) == "" {
+		if cluster.antiAffinityConflict(next, &node) == "" {
 			return node.Name, nil
 		}
 	}
 	return "", nil
-}
-
-// unpinnedReplacement is like replacement, but also returns nil if the pod template bypasses the scheduler.
-func (s *scheduler) unpinnedReplacement(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
-	c, _ := readController(ctx, s.client, pod) // replacement returns the error
-	if c != nil {
-		template, _, _ := c.nextTemplate(ctx, pod)
-		if template != nil && template.Spec.NodeName == pod.Spec.NodeName {
-			return nil, nil
-		}
-	}
-	return s.replacement(ctx, pod)
 }
 
 // CheckVolumes returns an error if a PVC of one of the pods would be lost with that pod.

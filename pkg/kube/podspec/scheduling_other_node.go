@@ -17,8 +17,7 @@ import (
 // move finds another node for a pod, or returns why it found none. It relies on neither preemption nor an autoscaler.
 func (s *scheduler) move(ctx context.Context, pod *corev1.Pod, from *corev1.Node) error {
 	candidates := slices.DeleteFunc(slices.Clone(s.nodes), func(n corev1.Node) bool {
-		refusal, _ := s.refusal(&n, pod.Spec)
-		return n.Name == from.Name || refusal != ""
+		return n.Name == from.Name || !s.accepts(&n, pod.Spec)
 	})
 	if len(candidates) == 0 {
 		return errors.New("no other node accepts the pod")
@@ -67,13 +66,34 @@ func (s *scheduler) nodesWithVolumes(ctx context.Context, pod *corev1.Pod, nodes
 	return nodes, nil
 }
 
-// mountingNodes returns the other nodes to which a pod's volumes let the scheduler assign it.
-func (s *scheduler) mountingNodes(ctx context.Context, pod *corev1.Pod) ([]corev1.Node, error) {
+// elsewhere returns a pod's replacement, and the other nodes that accept it and may mount its volumes. There are none if
+// the pod is not recreated, or if its template bypasses the scheduler.
+func (s *scheduler) elsewhere(ctx context.Context, pod *corev1.Pod) (next *corev1.Pod, nodes []corev1.Node, err error) {
 	if err := s.readNodes(ctx); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	others := slices.DeleteFunc(slices.Clone(s.nodes), func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName })
-	return s.mayMount(ctx, pod, others)
+	nodes, err = s.mayMount(ctx, pod, others)
+	if err != nil || len(nodes) == 0 {
+		return nil, nil, err
+	}
+	c, _ := readController(ctx, s.client, pod) // replacement returns the error
+	if c != nil {
+		template, _, _ := c.nextTemplate(ctx, pod)
+		if template != nil && template.Spec.NodeName == pod.Spec.NodeName {
+			return nil, nil, nil
+		}
+	}
+	next, err = s.replacement(ctx, pod)
+	if err != nil || next == nil {
+		return nil, nil, err
+	}
+	return next, slices.DeleteFunc(nodes, func(n corev1.Node) bool { return !s.accepts(&n, next.Spec) }), nil
+}
+
+func (s *scheduler) accepts(node *corev1.Node, spec corev1.PodSpec) bool {
+	refusal, _ := s.refusal(node, spec)
+	return refusal == ""
 }
 
 // mayMount is the counterpart of nodesWithVolumes: it removes only the nodes that a volume is known to exclude.

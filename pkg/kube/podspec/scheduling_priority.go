@@ -60,20 +60,9 @@ func CheckDrain(ctx context.Context, client kubernetes.Interface, container stri
 
 // checkPreemptionElsewhere is checkPreemption for a replacement that does not get its own node.
 func (s *scheduler) checkPreemptionElsewhere(ctx context.Context, pod *corev1.Pod) error {
-	nodes, err := s.mountingNodes(ctx, pod)
+	next, nodes, err := s.elsewhere(ctx, pod)
 	if err != nil || len(nodes) == 0 {
 		return err
-	}
-	next, err := s.unpinnedReplacement(ctx, pod)
-	if err != nil || next == nil {
-		return err
-	}
-	nodes = slices.DeleteFunc(nodes, func(n corev1.Node) bool {
-		refusal, _ := s.refusal(&n, next.Spec)
-		return refusal != ""
-	})
-	if len(nodes) == 0 {
-		return nil
 	}
 	pods, err := s.client.CoreV1().Pods("").List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -96,9 +85,8 @@ func (s *scheduler) withWaiting(
 	})
 	before := topology{cluster.nodes, append(slices.Clip(cluster.pods), *pod)}
 	for _, w := range waiting {
-		refusal, _ := s.refusal(node, w.Spec)
 		// A pod that already fits on the node waits for something else.
-		if refusal != "" || before.refusal(&w, node) == "" || cluster.refusal(&w, node) != "" {
+		if !s.accepts(node, w.Spec) || before.refusal(&w, node) == "" || cluster.refusal(&w, node) != "" {
 			continue
 		}
 		mounts, err := s.mayMount(ctx, &w, []corev1.Node{*node})
