@@ -37,7 +37,7 @@ func (c Entry) Disruption(t target.Traits) string {
 		return ""
 	case c.Check.Breaks != "", c.Check.Restarts != "":
 		return cmp.Or(c.Check.Breaks, c.Check.Restarts)
-	case c.Check.Rehearsal, c.InjectsFault():
+	case c.MayDisrupt():
 		return "tests that " + c.Check.Assertion
 	}
 	return ""

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
@@ -71,73 +72,44 @@ const minZones = 3
 // lacking returns why a Vault with these traits does not meet the need, and how to fix that. It returns "" if the
 // need is met or the trait is unknown.
 func (n Need) lacking(t target.Traits) string {
-	switch n {
-	case NeedRaft:
-		if !t.Raft() {
-			return fmt.Sprintf("the storage backend is %s, not raft, so leader election and durability depend on that backend", t.Storage)
-		}
-	case NeedData:
-		if !t.DataInPods() {
-			return fmt.Sprintf("the storage backend is %s, which keeps the data outside the Vault pods, "+
-				"so durability depends on that backend", t.Storage)
-		}
-	case NeedStandby:
-		return withoutStandby(t)
-	case NeedOnePod:
-		if withoutStandby(t) == "" {
-			return "Vault has standbys, so RES-01 covers the restart of the active pod"
-		}
-	case NeedNoQuorum:
-		if t.Raft() && withoutStandby(t) == "" {
-			return "the Vault pods form a raft quorum, so RES-03 covers node drains"
-		}
-	case NeedAutoUnseal:
-		if !t.AutoUnseal() && t.Unknown[target.TraitSeal] == "" {
-			return "Vault does not use auto-unseal, so it does not depend on a key service"
-		}
-	case NeedActiveRoute:
-		if t.ActiveRoute || t.ReadinessRoute || t.Unknown[target.TraitActiveRoute] != "" {
-			return ""
-		}
-		if why := withoutStandby(t); why != "" {
-			return why
-		}
-		return `no Service selects only the active pod, so standbys receive requests and forward them. ` +
-			`To avoid that hop, configure service_registration "kubernetes" and a Service that selects the vault-active label`
-	case NeedFence:
-		if t.ReadinessRoute && !t.Fence {
-			return "the Service follows the readiness probe instead of a label, so it keeps a failed pod until Kubernetes marks it not Ready"
-		}
-		if t.Fence || t.Unknown[target.TraitFence] != "" {
-			return ""
-		}
+	known := func(trait string) bool { return t.Unknown[trait] == "" }
+	switch noStandby := withoutStandby(t); {
+	case n == NeedRaft && !t.Raft():
+		return fmt.Sprintf("the storage backend is %s, not raft, so leader election and durability depend on that backend", t.Storage)
+	case n == NeedData && !t.DataInPods():
+		return fmt.Sprintf("the storage backend is %s, which keeps the data outside the Vault pods, "+
+			"so durability depends on that backend", t.Storage)
+	case n == NeedStandby:
+		return noStandby
+	case n == NeedOnePod && noStandby == "":
+		return "Vault has standbys, so RES-01 covers the restart of the active pod"
+	case n == NeedNoQuorum && t.Raft() && noStandby == "":
+		return "the Vault pods form a raft quorum, so RES-03 covers node drains"
+	case n == NeedAutoUnseal && !t.AutoUnseal() && known(target.TraitSeal):
+		return "Vault does not use auto-unseal, so it does not depend on a key service"
+	case n == NeedActiveRoute && !t.ActiveRoute && !t.ReadinessRoute && known(target.TraitActiveRoute):
+		return cmp.Or(noStandby, `no Service selects only the active pod, so standbys receive requests and forward them. `+
+			`To avoid that hop, configure service_registration "kubernetes" and a Service that selects the vault-active label`)
+	case n == NeedFence && !t.Fence && t.ReadinessRoute:
+		return "the Service follows the readiness probe instead of a label, so it keeps a failed pod until Kubernetes marks it not Ready"
+	case n == NeedFence && !t.Fence && known(target.TraitFence):
 		return "nothing removes the vault-active label from a crashed, paused or partitioned pod, " +
 			"which is a limitation of Vault itself (hashicorp/vault#18117). " +
 			"The vaultproof sidecar corrects stale labels. Without it, publishNotReadyAddresses: false on the active Service " +
 			"and a fast readiness probe remove most failed pods from the endpoints"
-	case NeedEntrance:
-		if !t.Entrance && t.Unknown[target.TraitEntrance] == "" {
-			return "no Ingress, Gateway or Route exposes Vault outside the cluster. " +
-				"If Vault is exposed in another way, set ingress in the target file"
-		}
-	case NeedZones:
-		if t.Zones < minZones && t.Unknown[target.TraitZones] == "" {
-			return fmt.Sprintf("Vault's nodes span %s (label %s), and keeping a quorum after the loss of a zone requires %d",
-				english.Count(t.Zones, "zone"), target.ZoneLabel, minZones)
-		}
-	case NeedBootstrap:
-		if !t.Bootstrap {
-			return "this tests the vaultproof sidecar and its key store, which this Vault does not use"
-		}
-	case NeedPartition:
-		if t.NoPartition != "" {
-			return "network partitions cannot be tested: " + t.NoPartition
-		}
-	case NeedOwnTLS:
-		if t.Plaintext && t.Mesh != "" {
-			return fmt.Sprintf("the service mesh %s provides TLS, and traffic between Vault and the proxy in its pod, "+
-				"including tokens, is plaintext. TLS-05 tests whether the mesh enforces TLS", t.Mesh)
-		}
+	case n == NeedEntrance && !t.Entrance && known(target.TraitEntrance):
+		return "no Ingress, Gateway or Route exposes Vault outside the cluster. " +
+			"If Vault is exposed in another way, set ingress in the target file"
+	case n == NeedZones && t.Zones < minZones && known(target.TraitZones):
+		return fmt.Sprintf("Vault's nodes span %s (label %s), and keeping a quorum after the loss of a zone requires %d",
+			english.Count(t.Zones, "zone"), target.ZoneLabel, minZones)
+	case n == NeedBootstrap && !t.Bootstrap:
+		return "this tests the vaultproof sidecar and its key store, which this Vault does not use"
+	case n == NeedPartition && t.NoPartition != "":
+		return "network partitions cannot be tested: " + t.NoPartition
+	case n == NeedOwnTLS && t.Plaintext && t.Mesh != "":
+		return fmt.Sprintf("the service mesh %s provides TLS, and traffic between Vault and the proxy in its pod, "+
+			"including tokens, is plaintext. TLS-05 tests whether the mesh enforces TLS", t.Mesh)
 	}
 	return ""
 }
@@ -156,10 +128,7 @@ func withoutStandby(t target.Traits) string {
 // Lacks returns the reason why the check does not apply to a Vault with these traits, or "" if it applies.
 func (c Check) Lacks(t target.Traits) string {
 	for _, need := range Needs() {
-		if !c.Needs.Include(need) {
-			continue
-		}
-		if why := need.lacking(t); why != "" {
+		if why := (c.Needs & need).lacking(t); why != "" {
 			return why
 		}
 	}

@@ -53,11 +53,9 @@ func (t *Traffic) Machine(events []timeline.Event, from, to time.Time) Machine {
 }
 
 // overloadError marks an inconclusive result that an overloaded machine caused.
-type overloadError struct{ cause error }
+type overloadError struct{ error }
 
-func (e overloadError) Error() string { return e.cause.Error() }
-
-func (e overloadError) Unwrap() error { return e.cause }
+func (e overloadError) Unwrap() error { return e.error }
 
 // Overloaded returns the error for a check that is inconclusive because the machine was overloaded. The run does not
 // retry the check.

@@ -71,7 +71,12 @@ func share[T any](
 
 // AtEnd runs f after the last check, however the run ends. The functions run in reverse order of registration. An
 // error from f is reported as an infrastructure failure.
-func (r *Case) AtEnd(f func(context.Context) error) { r.host.Fixtures.add(f) }
+func (r *Case) AtEnd(f func(context.Context) error) {
+	s := r.host.Fixtures
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.undo = append(s.undo, f)
+}
 
 func (s *Fixtures) get(name string) *sharedFixture {
 	s.mu.Lock()
@@ -83,12 +88,6 @@ func (s *Fixtures) get(name string) *sharedFixture {
 		s.fixtures[name] = &sharedFixture{}
 	}
 	return s.fixtures[name]
-}
-
-func (s *Fixtures) add(f func(context.Context) error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.undo = append(s.undo, f)
 }
 
 // Clear runs the cleanup functions in reverse order.
