@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"context"
 	"io"
 	"os"
 	"time"
@@ -180,4 +181,13 @@ type Tenants struct {
 // DefaultOptions returns the options of a run without flags.
 func DefaultOptions() Options {
 	return Options{Artifacts: "artifacts", Walk: 10 * time.Minute, Out: os.Stdout}
+}
+
+// Sandbox is a Vault that vaultproof deployed from the user's manifests. Package fixtures/sandbox implements and
+// describes it.
+type Sandbox interface {
+	Reapply(context.Context) error
+	StoredKeys(context.Context) (places []string, err error)
+	Initializer() string
+	FirstPodRejoins() bool
 }
