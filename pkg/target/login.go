@@ -159,13 +159,10 @@ func requestToken(ctx context.Context, to reach, mount, role, jwt string) (*api.
 		return isRejected(err) || errors.Is(err, ErrNoActive) // Active has already waited for an election
 	}}
 	err := retry.Do(ctx, func(ctx context.Context) error {
-		client, done, err := to(ctx)
-		if err != nil {
+		return to.use(ctx, nil, func(ctx context.Context, client *api.Client) (err error) {
+			secret, err = client.Logical().WriteWithContext(ctx, mount+"/login", map[string]any{"role": role, "jwt": jwt})
 			return err
-		}
-		defer done()
-		secret, err = client.Logical().WriteWithContext(ctx, mount+"/login", map[string]any{"role": role, "jwt": jwt})
-		return err
+		})
 	})
 	response, responded := errors.AsType[*api.ResponseError](err)
 	switch {

@@ -91,20 +91,15 @@ func (s *loginSession) end(ctx context.Context) {
 		retry := kube.Retry{Interval: revokeEvery, Timeout: revokeFor, Permanent: func(err error) bool {
 			return errors.Is(err, errCannotRevoke)
 		}}
-		err := retry.Do(context.WithoutCancel(ctx), s.revoke)
+		err := retry.Do(context.WithoutCancel(ctx), func(ctx context.Context) error { return s.reach.use(ctx, nil, s.revoke) })
 		if err != nil {
 			slog.Warn("cannot revoke the login's token, so it remains valid until its TTL ends", "reason", err.Error())
 		}
 	})
 }
 
-func (s *loginSession) revoke(ctx context.Context) error {
-	client, done, err := s.reach(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	err = vaultclient.RevokeToken(ctx, client, s.auth.ClientToken)
+func (s *loginSession) revoke(ctx context.Context, client *api.Client) error {
+	err := vaultclient.RevokeToken(ctx, client, s.auth.ClientToken)
 	if err != nil {
 		return err
 	}

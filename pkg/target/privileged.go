@@ -58,13 +58,7 @@ func (t *Target) WithProvisioner(ctx context.Context, do func(*api.Client) error
 		return err
 	}
 	defer clear(token)
-	client, done, err := t.ActiveClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	client.SetToken(string(token))
-	return do(client)
+	return reach(t.ActiveClient).use(ctx, token, func(_ context.Context, client *api.Client) error { return do(client) })
 }
 
 // ReadPrivileged reads a path on the active pod. It tries the admin token, then the root token and the provisioner

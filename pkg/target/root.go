@@ -61,20 +61,27 @@ func (t *Target) BreakGlass(ctx context.Context, do func(context.Context, *api.C
 // reach returns a client of the currently active pod, without a token, and a function that closes it.
 type reach func(context.Context) (*api.Client, func(), error)
 
-// withUserToken calls do with a client that uses the user's token. That token is used directly and is not revoked: only a root
-// token can create a root token, and next to a new one the user's token would look like a forgotten root token.
-func withUserToken(ctx context.Context, to reach, token []byte, do func(context.Context, *api.Client) error) error {
+// use calls do with such a client, and closes it afterward.
+func (to reach) use(ctx context.Context, token []byte, do func(context.Context, *api.Client) error) error {
 	client, done, err := to(ctx)
 	if err != nil {
 		return err
 	}
 	defer done()
 	client.SetToken(string(token))
-	err = do(ctx, client)
-	if HasStatus(err, http.StatusForbidden) {
-		return fmt.Errorf("%w: the token %s was denied: %w", ErrNoPrivilege, userToken, err)
-	}
-	return err
+	return do(ctx, client)
+}
+
+// withUserToken calls do with a client that uses the user's token. That token is used directly and is not revoked: only a root
+// token can create a root token, and next to a new one the user's token would look like a forgotten root token.
+func withUserToken(ctx context.Context, to reach, token []byte, do func(context.Context, *api.Client) error) error {
+	return to.use(ctx, token, func(ctx context.Context, client *api.Client) error {
+		err := do(ctx, client)
+		if HasStatus(err, http.StatusForbidden) {
+			return fmt.Errorf("%w: the token %s was denied: %w", ErrNoPrivilege, userToken, err)
+		}
+		return err
+	})
 }
 
 // Grants returns [ErrNoPrivilege] unless the client's token has all the capabilities on a path. Call it before a
@@ -159,21 +166,12 @@ func createExpiringRoot(ctx context.Context, client *api.Client, root []byte) ([
 // revoke revokes a root token on the pod that is active at the time of each attempt.
 func (r rootAccess) revoke(ctx context.Context, token []byte) error {
 	retry := kube.Retry{Interval: revokeEvery, Timeout: revokeFor, Pending: "no request was sent"}
-	err := retry.Do(context.WithoutCancel(ctx), func(ctx context.Context) error { return r.revokeOnce(ctx, token) })
+	revoke := func(ctx context.Context) error { return r.reach.use(ctx, token, ceremony.Revoke) }
+	err := retry.Do(context.WithoutCancel(ctx), revoke)
 	if err != nil {
 		return fmt.Errorf("a root token was created and could not be revoked within %s: %w", revokeFor, err)
 	}
 	return nil
-}
-
-func (r rootAccess) revokeOnce(ctx context.Context, token []byte) error {
-	client, done, err := r.reach(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	client.SetToken(string(token))
-	return ceremony.Revoke(ctx, client)
 }
 
 // ActiveClient returns an unauthenticated client for the active pod, and a function that closes it.
