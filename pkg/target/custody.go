@@ -193,8 +193,21 @@ func (c *FileCustody) configMapName(own string) (namespace, name string) {
 // RunnerTokens returns a source of tokens for the suites' service account, with the key store's audience. It creates
 // the service account if necessary. Tokens are requested on demand.
 func RunnerTokens(ctx context.Context, client kubernetes.Interface, audience string) (oauth2.TokenSource, error) {
-	if err := ensureRunner(ctx, client); err != nil {
-		return nil, err
+	accounts := client.CoreV1().ServiceAccounts(SystemNamespace)
+	_, err := accounts.Get(ctx, RunnerAccount, metav1.GetOptions{})
+	if err == nil {
+		return tokensOfRunner(ctx, client, audience), nil
+	}
+	if !apierrors.IsNotFound(err) {
+		return nil, fmt.Errorf("reading ServiceAccount %s/%s: %w", SystemNamespace, RunnerAccount, err)
+	}
+	if err := kube.EnsureNamespace(ctx, client, SystemNamespace); err != nil {
+		return nil, fmt.Errorf("creating the namespace for the suites' service account: %w", err)
+	}
+	account := &corev1.ServiceAccount{Name: RunnerAccount, Namespace: SystemNamespace, Labels: kube.ManagedMarks().Labels}
+	_, err = accounts.Create(ctx, account, metav1.CreateOptions{})
+	if err != nil && !apierrors.IsAlreadyExists(err) {
+		return nil, fmt.Errorf("creating ServiceAccount %s/%s: %w", SystemNamespace, RunnerAccount, err)
 	}
 	return tokensOfRunner(ctx, client, audience), nil
 }
@@ -202,28 +215,6 @@ func RunnerTokens(ctx context.Context, client kubernetes.Interface, audience str
 // tokensOfRunner is like RunnerTokens, but does not create the service account.
 func tokensOfRunner(ctx context.Context, client kubernetes.Interface, audience string) oauth2.TokenSource {
 	return oauth2.ReuseTokenSource(nil, &runnerTokens{ctx: ctx, client: client, audience: audience})
-}
-
-// ensureRunner creates the suites' service account and its namespace if they do not exist.
-func ensureRunner(ctx context.Context, client kubernetes.Interface) error {
-	ours := map[string]string{ManagedBy: ManagedByValue}
-	_, err := client.CoreV1().ServiceAccounts(SystemNamespace).Get(ctx, RunnerAccount, metav1.GetOptions{})
-	if err == nil {
-		return nil
-	}
-	if !apierrors.IsNotFound(err) {
-		return fmt.Errorf("reading ServiceAccount %s/%s: %w", SystemNamespace, RunnerAccount, err)
-	}
-	if err := kube.EnsureNamespace(ctx, client, SystemNamespace); err != nil {
-		return fmt.Errorf("creating the namespace for the suites' service account: %w", err)
-	}
-	_, err = client.CoreV1().ServiceAccounts(SystemNamespace).Create(ctx, &corev1.ServiceAccount{
-		Name: RunnerAccount, Namespace: SystemNamespace, Labels: ours,
-	}, metav1.CreateOptions{})
-	if err != nil && !apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("creating ServiceAccount %s/%s: %w", SystemNamespace, RunnerAccount, err)
-	}
-	return nil
 }
 
 // runnerTokens requests service account tokens for the key store's audience.
@@ -234,8 +225,7 @@ type runnerTokens struct {
 }
 
 func (r *runnerTokens) Token() (*oauth2.Token, error) {
-	ttl := int64(tokenTTL)
-	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &ttl}}
+	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: new(int64(tokenTTL))}}
 	if r.audience != "" {
 		request.Spec.Audiences = []string{r.audience}
 	}
@@ -259,17 +249,13 @@ func (t *Target) Secret(ctx context.Context, suffix string) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %s", ErrNoCustody, t.CustodyReason)
 	}
 	name := t.CustodyPrefix + "-" + suffix
-	secret, err := t.readCustody(ctx, name)
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	secret, err := t.Custody.Read(ctx, name)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s from the key store: %w", name, err)
 	}
 	return secret.Payload, nil
-}
-
-func (t *Target) readCustody(ctx context.Context, name string) (custody.Secret, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	return t.Custody.Read(ctx, name)
 }
 
 // CustodyVersions counts the versions of each of this target's secrets, including disabled and destroyed ones.

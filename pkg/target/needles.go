@@ -43,15 +43,15 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 		if !strings.HasPrefix(suffix, ShareSecret) && !strings.HasSuffix(suffix, tokenSuffix) {
 			continue // a bootstrap lock or proof, which is not secret
 		}
-		secret, err := t.readCustody(ctx, name)
+		payload, err := t.Secret(ctx, suffix)
 		if errors.Is(err, custody.ErrNotFound) {
 			continue
 		}
 		if err != nil {
-			failed = cmp.Or(failed, fmt.Errorf("reading %s from the key store: %w", name, err))
+			failed = cmp.Or(failed, err)
 			continue
 		}
-		needles = append(needles, needlesOf(suffix, secret.Payload)...)
+		needles = append(needles, needlesOf(suffix, payload)...)
 	}
 	if len(needles) == 0 && failed == nil {
 		return nil, fmt.Errorf("the key store contains no token or unseal key with the prefix %s- to search for", t.CustodyPrefix)
