@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
-	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
 )
 
 // File is a target file: the settings of a Vault that cannot be discovered from the labels of the common
@@ -179,13 +178,7 @@ func checkFile(s *bounded.Source, f *File) error {
 	if err := checkOutside(f.Outside); err != nil {
 		return s.Errorf("outside", "%v", err)
 	}
-	if err := checkClients(s, f); err != nil {
-		return err
-	}
-	if err := f.Helpers.check(s); err != nil {
-		return err
-	}
-	return f.Backup.check(s)
+	return cmp.Or(checkClients(s, f), f.Helpers.check(s), f.Backup.check(s))
 }
 
 // checkOutside rejects a value that is not HOST:PORT, and hosts that cannot be external.
@@ -215,30 +208,4 @@ func checkOutside(location string) error {
 		return fmt.Errorf("outside is %q, whose host is neither an IP address nor an external DNS name: %s", location, fix)
 	}
 	return nil
-}
-
-// path resolves a path in the target file.
-func (f File) path(name string) string { return bounded.Resolve(f.dir, name) }
-
-// read reads the CA file that a field names.
-func (f File) read(field, name string) ([]byte, error) {
-	content, err := secretfile.Read(f.path(name)) // the value may be a pasted PEM bundle with a private key
-	if err != nil && !strings.Contains(name, "-----BEGIN") && bounded.Redact(name) == name {
-		return nil, fmt.Errorf("cannot read %s %s of the target file (%w): check the path, which is relative to the target file",
-			field, f.path(name), err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s of the target file must be the path of a file, not its content", field)
-	}
-	return content, nil
-}
-
-// readSecret reads the token or key file that a field names.
-func (f File) readSecret(field, name string) ([]byte, error) {
-	content, err := secretfile.Read(f.path(name))
-	if err != nil {
-		return nil, fmt.Errorf("cannot read %s of the target file (%w): set it to the path of a file, "+
-			"not to the secret itself; a relative path starts at %s", field, err, cmp.Or(f.dir, "."))
-	}
-	return content, nil
 }

@@ -12,12 +12,11 @@ import (
 // File returns a target file that selects this Vault without discovery. It omits the traits that Vault or its
 // configuration reports, so that the file does not keep outdated values.
 func (t *Target) File() (File, error) {
-	plaintext := t.Plaintext
 	f := File{
 		Namespace: t.Namespace, StatefulSet: t.StatefulSet, Deployment: t.Deployment,
 		Container: t.Container, Port: t.Port(), ActiveLabel: t.ActiveLabel,
 		Services: FileServices{Headless: t.HeadlessService, Clients: slices.Clone(t.ClientServices)},
-		TLS:      FileTLS{Plaintext: &plaintext},
+		TLS:      FileTLS{Plaintext: new(t.Plaintext)},
 		Ingress:  slices.Clone(t.Ingress), Unsealer: cmp.Or(t.unsealer, t.explicit.Unsealer), Outside: t.Outside,
 		Fence: t.explicit.Fence, Storage: t.explicit.Storage,
 		PerformanceMultiplier: t.explicit.PerformanceMultiplier, StandbyReads: t.explicit.StandbyReads,
@@ -43,24 +42,12 @@ func (t *Target) File() (File, error) {
 	}
 	f.TokenFile, f.SharesFile = t.explicit.TokenFile, t.explicit.SharesFile
 	// The paths were relative to the original target file.
-	paths := []*string{&f.TLS.CAFile, &f.TokenFile, &f.SharesFile}
-	if f.Custody != nil {
-		paths = append(paths, &f.Custody.CAFile)
-	}
-	for _, probe := range f.Probes {
-		if probe.HTTP != nil {
-			paths = append(paths, &probe.HTTP.CAFile)
-		}
-	}
-	for _, path := range paths {
-		if *path == "" {
-			continue
-		}
-		absolute, err := filepath.Abs(t.explicit.path(*path))
+	for _, ref := range f.references() {
+		absolute, err := filepath.Abs(t.explicit.path(*ref.path))
 		if err != nil {
 			return f, err
 		}
-		*path = absolute
+		*ref.path = absolute
 	}
 	return f, nil
 }

@@ -199,20 +199,15 @@ type Target struct {
 // environment variable has a value that would keep Vault's library from creating any client, Find unsets it and logs
 // a warning.
 func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, error) {
-	file := opts.Settings
-	if opts.File != "" {
-		var err error
-		file, err = LoadFile(opts.File)
-		if err != nil {
-			return nil, err
-		}
-		if opts.Namespace != "" && file.Namespace != "" && opts.Namespace != file.Namespace {
-			return nil, fmt.Errorf("--namespace is %s, but the target file %s specifies %s: remove one of them",
-				opts.Namespace, opts.File, file.Namespace)
-		}
+	file, err := opts.file()
+	if err != nil {
+		return nil, err
+	}
+	if opts.File != "" && opts.Namespace != "" && file.Namespace != "" && opts.Namespace != file.Namespace {
+		return nil, fmt.Errorf("--namespace is %s, but the target file %s specifies %s: remove one of them",
+			opts.Namespace, opts.File, file.Namespace)
 	}
 	if opts.TokenFile != "" {
-		var err error
 		file.TokenFile, err = checkTokenFile(opts.TokenFile)
 		if err != nil {
 			return nil, err
