@@ -62,14 +62,10 @@ func (t *Target) SidecarPort(ctx context.Context) (int, error) {
 // creates those from its volumeClaimTemplates.
 func Unclaimed(spec corev1.PodSpec) []string {
 	missing := []string{}
-	known := map[string]bool{}
-	for _, v := range spec.Volumes {
-		known[v.Name] = true
-	}
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		for _, m := range c.VolumeMounts {
-			if !known[m.Name] {
-				known[m.Name] = true
+			defined := slices.ContainsFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })
+			if !defined && !slices.Contains(missing, m.Name) {
 				missing = append(missing, m.Name)
 			}
 		}

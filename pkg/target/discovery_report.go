@@ -29,13 +29,10 @@ func (t *Target) Found() map[string]string {
 	facts := map[string]string{
 		"namespace": t.Namespace, "statefulSet": t.StatefulSet, "deployment": t.Deployment, "pods": t.Selector.String(),
 		"service of the active pod": t.ActiveService, "services for clients": strings.Join(t.ClientServices, ", "),
-		"headless service": t.HeadlessService, "address": t.ServiceAddress(),
+		"headless service": t.HeadlessService, "address": t.ServiceAddress(), "sidecar": t.SidecarContainer,
 	}
 	if !t.Plaintext && t.ActiveService != "" && t.ServerName != t.activeHost() {
 		facts["server name"] = t.ServerName
-	}
-	if t.SidecarContainer != "" {
-		facts["sidecar"] = t.SidecarContainer
 	}
 	if t.Custody != nil {
 		facts["custody"] = "secrets " + t.CustodyPrefix + "-*"

@@ -64,19 +64,15 @@ func (t *Target) detectPlacement(to *Traits, e evidence) {
 }
 
 // families returns the IP families of the pods' addresses.
-func families(pods []corev1.Pod) []string {
-	var all []string
+func families(pods []corev1.Pod) (all []string) {
 	for _, p := range pods {
 		for _, ip := range p.Status.PodIPs {
-			address, err := netip.ParseAddr(ip.IP)
-			if err != nil {
-				continue
+			switch address, _ := netip.ParseAddr(ip.IP); {
+			case address.Is4():
+				all = append(all, "IPv4")
+			case address.Is6():
+				all = append(all, "IPv6")
 			}
-			family := "IPv6"
-			if address.Is4() {
-				family = "IPv4"
-			}
-			all = append(all, family)
 		}
 	}
 	slices.Sort(all)

@@ -74,15 +74,12 @@ func (t *Target) findScheme(ctx context.Context, explicit FileTLS, spec corev1.P
 			if err != nil {
 				continue // the next pod may respond
 			}
-			if explicit.Plaintext != nil {
-				if plain != t.Plaintext {
-					break // another listener may have that scheme
-				}
-				t.listens = port
-				return nil
+			if explicit.Plaintext == nil {
+				t.recordFound("tls", fmt.Sprintf("%s, detected on port %d of pod %s", onOff(!plain), port.port, pod.Name))
+			} else if plain != t.Plaintext {
+				break // another listener may have that scheme
 			}
 			t.Plaintext, t.listens = plain, port
-			t.recordFound("tls", fmt.Sprintf("%s, detected on port %d of pod %s", onOff(!plain), port.port, pod.Name))
 			return nil
 		}
 	}

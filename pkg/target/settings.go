@@ -138,9 +138,9 @@ func (s settings) ports() []declaredPort {
 
 // portIn returns the port at the end of an address, or 0 if it has no valid port.
 func portIn(address string) int {
-	at := strings.LastIndexByte(address, ':')
-	n, err := strconv.ParseUint(strings.TrimRight(address[at+1:], "/"), 10, 16)
-	if at < 0 || err != nil {
+	_, port, _ := strings.CutLast(address, ":")
+	n, err := strconv.ParseUint(strings.TrimRight(port, "/"), 10, 16)
+	if err != nil {
 		return 0
 	}
 	return int(n)

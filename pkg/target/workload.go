@@ -109,10 +109,7 @@ func (t *Target) findStatefulSet(ctx context.Context, namespace string, file Fil
 		t.StatefulSet, t.Deployment = "", set.Name
 	}
 	t.HeadlessService = set.Spec.ServiceName
-	t.Replicas = 1
-	if set.Spec.Replicas != nil {
-		t.Replicas = int(*set.Spec.Replicas)
-	}
+	t.Replicas = int(*cmp.Or(set.Spec.Replicas, new(int32(1))))
 	t.unsealer = file.unsealer()
 	if others := otherVaults(set, list.Items); len(others) > 0 {
 		t.recordFound("other Vaults", namesOf(others)+": not tested; "+howToSelect(append(others, *set)))
