@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -206,6 +207,44 @@ func checkOutside(location string) error {
 	// A name that ends in a number is a mistyped address.
 	if _, err := strconv.Atoi(last); err == nil || len(validation.IsDNS1123Subdomain(name)) > 0 || last == "localhost" {
 		return fmt.Errorf("outside is %q, whose host is neither an IP address nor an external DNS name: %s", location, fix)
+	}
+	return nil
+}
+
+// FileBackup describes the backups of the Vault.
+type FileBackup struct {
+	// External describes a backup that is made outside the cluster, and so cannot be discovered.
+	External string `json:"external"`
+	// MaxAge is the maximum age of the newest backup.
+	MaxAge FileDuration `json:"maxAge"`
+}
+
+// Backup returns the backup settings of the target file.
+func (t *Target) Backup() FileBackup { return t.explicit.Backup }
+
+func (b FileBackup) check(s *bounded.Source) error {
+	if b.External != "" && meansNone(b.External) {
+		return s.Errorf("backup.external",
+			"backup.external is %q: describe the backup, such as \"nightly RDS snapshots\", or remove the field",
+			b.External)
+	}
+	return b.MaxAge.check(s, "backup.maxAge", "26h or 7d")
+}
+
+// FileDuration is a duration in a target file, such as 90s, 26h or 7d.
+type FileDuration string
+
+// Or returns the duration, or fallback if it is not set.
+func (d FileDuration) Or(fallback time.Duration) time.Duration {
+	if value, ok := bounded.ParseDuration(string(d)); ok {
+		return value
+	}
+	return fallback
+}
+
+func (d FileDuration) check(s *bounded.Source, field, example string) error {
+	if _, ok := bounded.ParseDuration(string(d)); d != "" && !ok {
+		return s.Errorf(field, "invalid %s %.40q: use a positive duration with a unit, such as %s", field, d, example)
 	}
 	return nil
 }

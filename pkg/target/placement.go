@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -92,4 +93,16 @@ func zonesFor(spec corev1.PodSpec, pods []corev1.Pod, nodes []corev1.Node) []str
 	}
 	slices.Sort(zones)
 	return zones
+}
+
+// detectPartitions determines whether the pods can be partitioned from each other. Chaos Mesh requires a pod to have
+// its own network namespace, and supports only IPv4.
+func detectPartitions(to *Traits, e evidence) {
+	switch {
+	case e.template.Spec.HostNetwork:
+		to.NoPartition = "its pods use hostNetwork, so a partition would cut off their nodes and everything that runs on them"
+	case slices.Contains(to.IPFamilies, "IPv6"):
+		to.NoPartition = "its pods have IPv6 addresses, and Chaos Mesh can only partition IPv4"
+	}
+	to.setSource(TraitPartitions, "%s", cmp.Or(to.NoPartition, "its pods have their own network namespaces and IPv4 addresses"))
 }

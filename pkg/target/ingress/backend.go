@@ -1,10 +1,16 @@
 package ingress
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // Backend is a port of one of Vault's Services to which a route sends its clients.
@@ -44,4 +50,55 @@ func (b Backend) PortIn(s corev1.Service) (corev1.ServicePort, bool) {
 		return corev1.ServicePort{}, false
 	}
 	return s.Spec.Ports[i], true
+}
+
+// backendOf returns the Services and ports that lead to a target's Vault, as opposed to a sidecar such as an exporter.
+func backendOf(ctx context.Context, t *target.Target, more ...string) (Vault, error) {
+	v := Vault{Namespace: t.Namespace, Services: slices.Concat([]string{t.ActiveService, t.HeadlessService}, t.ClientServices, more)}
+	template, err := t.Template(ctx)
+	if err != nil {
+		return v, err
+	}
+	pod := podspec.Pod{Container: t.Container, Spec: template.Spec}
+	if len(pod.Spec.Containers)+len(pod.Spec.InitContainers) == 1 {
+		return v, nil
+	}
+	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return v, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
+	}
+	v.omitPorts(list.Items, pod, t.Port())
+	return v, nil
+}
+
+// omitPorts excludes the Service ports that lead to a sidecar. If no client Service has another port,
+// clients must reach Vault through a sidecar, so nothing is excluded.
+func (v *Vault) omitPorts(services []corev1.Service, pod podspec.Pod, api int) {
+	var ports, entire []string
+	direct := false
+	for _, s := range services {
+		if !slices.Contains(v.Services, s.Name) {
+			continue
+		}
+		others := slices.DeleteFunc(slices.Clone(s.Spec.Ports), func(p corev1.ServicePort) bool { return !pod.LeadsToSidecar(p, api) })
+		if len(others) == len(s.Spec.Ports) {
+			entire = append(entire, s.Name)
+		} else if s.Spec.ClusterIP != corev1.ClusterIPNone {
+			direct = true
+		}
+		for _, p := range others {
+			ports = append(ports, s.Name+":"+strconv.Itoa(int(p.Port)))
+			if p.Name != "" {
+				ports = append(ports, s.Name+":"+p.Name)
+			}
+		}
+	}
+	if direct {
+		v.sidecarPorts, v.Services = ports, slices.DeleteFunc(v.Services, func(name string) bool { return slices.Contains(entire, name) })
+	}
+}
+
+// portLeadsToVault is like leadsToVault for one port of the Service, given by its name or number.
+func (f *finder) portLeadsToVault(namespace, name, port string) bool {
+	return f.leadsToVault(namespace, name) && !(namespace == f.vault.Namespace && slices.Contains(f.vault.sidecarPorts, name+":"+port))
 }
