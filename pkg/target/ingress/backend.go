@@ -2,12 +2,10 @@ package ingress
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -63,11 +61,11 @@ func backendOf(ctx context.Context, t *target.Target, more ...string) (Vault, er
 	if len(pod.Spec.Containers)+len(pod.Spec.InitContainers) == 1 {
 		return v, nil
 	}
-	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	services, err := t.Services(ctx)
 	if err != nil {
-		return v, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
+		return v, err
 	}
-	v.omitPorts(list.Items, pod, t.Port())
+	v.omitPorts(services, pod, t.Port())
 	return v, nil
 }
 

@@ -23,17 +23,16 @@ var (
 	spokenHTTP = regexp.MustCompile(`(?i)^(https?|http2|http3)$`)
 )
 
-// balancers describes the Vault Services whose load balancer terminates TLS or accepts plain HTTP, instead of passing
+// findBalancers finds the Vault Services whose load balancer terminates TLS or accepts plain HTTP, instead of passing
 // connections through. Their public host names are unknown.
-func (f *finder) balancers(ctx context.Context) ([]string, error) {
+func (f *finder) findBalancers(ctx context.Context) error {
 	list, err := f.client.CoreV1().Services(f.vault.Namespace).List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
-		return nil, f.lacks("Service of type LoadBalancer", err)
+		return f.lacks("Service of type LoadBalancer", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("listing Services in namespace %s: %w", f.vault.Namespace, err)
+		return fmt.Errorf("listing Services in namespace %s: %w", f.vault.Namespace, err)
 	}
-	var found []string
 	for i := range list.Items {
 		s := &list.Items[i]
 		if s.Spec.Type != corev1.ServiceTypeLoadBalancer || !f.ownService(s.Namespace, s.Name) {
@@ -45,11 +44,11 @@ func (f *finder) balancers(ctx context.Context) ([]string, error) {
 			does = "listens on port 80, which clients use for plain HTTP"
 		}
 		if does != "" {
-			f.unnamed = append(f.unnamed, proxy)
-			found = append(found, fmt.Sprintf("Service %s/%s of type LoadBalancer %s", s.Namespace, s.Name, does))
+			f.found.Proxies = append(f.found.Proxies, proxy)
+			f.found.Unnamed = append(f.found.Unnamed, proxy.Object+" of type LoadBalancer "+does)
 		}
 	}
-	return found, nil
+	return nil
 }
 
 // describeTermination describes how the load balancer of a Service processes traffic. It returns "" for TLS passthrough.

@@ -17,6 +17,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -144,13 +145,13 @@ func ToAnyPod(ctx context.Context, t *target.Target) (Ways, error) {
 	if err != nil {
 		return Ways{}, err
 	}
-	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	all, err := t.Services(ctx)
 	if err != nil {
-		return Ways{}, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
+		return Ways{}, err
 	}
 	var services []corev1.Service
 	var names []string
-	for _, s := range list.Items {
+	for _, s := range all {
 		fixed := maps.Clone(s.Spec.Selector)
 		maps.DeleteFunc(fixed, func(key, _ string) bool { return key == t.ActiveLabel || stateLabel.MatchString(key) })
 		if len(s.Spec.Selector) > 0 && slices.ContainsFunc(pods, func(p corev1.Pod) bool { return labels.SelectorFromSet(fixed).Matches(labels.Set(p.Labels)) }) {
@@ -187,9 +188,7 @@ type finder struct {
 	blind    bool             // listing the controller pods is forbidden
 	services []corev1.Service // of all namespaces
 	aliases  map[string]bool  // Services that are aliases of Vault's, as namespace/name
-	absent   []string
-	hidden   []string
-	unnamed  []Proxy
+	found    Ways
 }
 
 // Find finds every Ingress, TLSRoute, HTTPRoute and OpenShift Route that exposes Vault over TLS, with or without
@@ -203,45 +202,18 @@ func Find(ctx context.Context, config *rest.Config, client kubernetes.Interface,
 }
 
 func (f *finder) find(ctx context.Context) (Ways, error) {
-	if err := f.findControllers(ctx); err != nil {
-		return Ways{}, err
-	}
-	if err := f.findAliases(ctx); err != nil {
-		return Ways{}, err
-	}
-	ingressRoutes, err := f.ingresses(ctx)
-	if err := f.lacks("Ingress", err); err != nil {
-		return Ways{}, err
-	}
-	for _, kind := range routeKinds {
-		routes, err := f.routes(ctx, kind)
-		if err := f.lacks(kind.name, err); err != nil {
-			return Ways{}, err
-		}
-		ingressRoutes = append(ingressRoutes, routes...)
-	}
-	plain, err := f.routes(ctx, plainRoutes)
-	if !apierrors.IsNotFound(err) { // NotFound was already recorded
-		if err := f.lacks(plainRoutes.name, err); err != nil {
+	for _, step := range []func(context.Context) error{
+		f.findControllers, f.findAliases, f.findIngresses, f.findGatewayRoutes, f.findOpenShiftRoutes,
+		f.findBalancers, f.findProxies,
+	} {
+		if err := step(ctx); err != nil {
 			return Ways{}, err
 		}
 	}
-	routes, inClear, err := f.openShift(ctx)
-	if err := f.lacks("OpenShift's Route", err); err != nil {
-		return Ways{}, err
-	}
-	ingressRoutes, plain = append(ingressRoutes, routes...), append(plain, inClear...)
-	unnamed, err := f.balancers(ctx)
-	if err != nil {
-		return Ways{}, err
-	}
-	proxies, err := f.proxies(ctx)
-	if err != nil {
-		return Ways{}, err
-	}
-	unnamed = append(unnamed, proxies...)
-	slices.SortStableFunc(ingressRoutes, func(a, b Route) int { return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Host, b.Host)) })
-	return Ways{Doors: ingressRoutes, Plain: plain, Absent: f.absent, Hidden: f.hidden, Unnamed: unnamed, Proxies: f.unnamed}, nil
+	slices.SortStableFunc(f.found.Doors, func(a, b Route) int {
+		return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Host, b.Host))
+	})
+	return f.found, nil
 }
 
 // lacks records a Forbidden or NotFound error as the reason why a kind of route cannot be searched. It returns other
@@ -251,12 +223,12 @@ func (f *finder) lacks(kind string, err error) error {
 		return err
 	}
 	why := kind + ": " + err.Error()
-	if slices.Contains(f.absent, why) {
+	if slices.Contains(f.found.Absent, why) {
 		return nil
 	}
-	f.absent = append(f.absent, why)
+	f.found.Absent = append(f.found.Absent, why)
 	if apierrors.IsForbidden(err) {
-		f.hidden = append(f.hidden, why)
+		f.found.Hidden = append(f.found.Hidden, why)
 	}
 	return nil
 }
@@ -271,10 +243,10 @@ func (f *finder) findAliases(ctx context.Context) error {
 		return fmt.Errorf("listing Services that may route to Vault: %w", err)
 	}
 	f.services = list.Items
-	var own []string // addresses of Vault's Services
+	own := sets.New[string]() // addresses of Vault's Services
 	for _, s := range list.Items {
 		if f.ownService(s.Namespace, s.Name) {
-			own = append(own, s.Spec.ClusterIPs...)
+			own.Insert(s.Spec.ClusterIPs...)
 		}
 	}
 	f.aliases = map[string]bool{}
@@ -284,15 +256,13 @@ func (f *finder) findAliases(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if leads {
-			f.aliases[s.Namespace+"/"+s.Name] = true
-		}
+		f.aliases[s.Namespace+"/"+s.Name] = leads
 	}
 	return nil
 }
 
 // isAlias reports whether a Service is an ExternalName for a Vault Service, or has the address of one as an endpoint.
-func (f *finder) isAlias(ctx context.Context, s *corev1.Service, own []string) (bool, error) {
+func (f *finder) isAlias(ctx context.Context, s *corev1.Service, own sets.Set[string]) (bool, error) {
 	if s.Spec.Type == corev1.ServiceTypeExternalName {
 		labels := strings.Split(s.Spec.ExternalName, ".")
 		return len(labels) >= 3 && labels[2] == "svc" && f.ownService(labels[1], labels[0]), nil
@@ -300,25 +270,17 @@ func (f *finder) isAlias(ctx context.Context, s *corev1.Service, own []string) (
 	if len(s.Spec.Selector) > 0 {
 		return false, nil
 	}
-	slices, err := f.client.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name})
+	ofService := metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name}
+	list, err := f.client.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, ofService)
 	if apierrors.IsForbidden(err) {
 		return false, f.lacks("Service without a selector", err)
 	}
 	if err != nil {
 		return false, fmt.Errorf("listing the endpoints of Service %s/%s, which may route to Vault: %w", s.Namespace, s.Name, err)
 	}
-	return anyOf(slices.Items, own), nil
-}
-
-func anyOf(endpoints []discoveryv1.EndpointSlice, addresses []string) bool {
-	for _, s := range endpoints {
-		for _, e := range s.Endpoints {
-			if slices.ContainsFunc(e.Addresses, func(a string) bool { return slices.Contains(addresses, a) }) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(list.Items, func(slice discoveryv1.EndpointSlice) bool {
+		return slices.ContainsFunc(slice.Endpoints, func(e discoveryv1.Endpoint) bool { return own.HasAny(e.Addresses...) })
+	}), nil
 }
 
 func (f *finder) ownService(namespace, name string) bool {

@@ -35,6 +35,21 @@ var routeKinds = []routeKind{
 // so it is not included.
 var plainRoutes = routeKind{"HTTPRoute", "httproutes", "HTTP", []string{"v1", "v1beta1"}}
 
+func (f *finder) findGatewayRoutes(ctx context.Context) (err error) {
+	for _, kind := range routeKinds {
+		routes, err := f.routes(ctx, kind)
+		if err := f.lacks(kind.name, err); err != nil {
+			return err
+		}
+		f.found.Doors = append(f.found.Doors, routes...)
+	}
+	f.found.Plain, err = f.routes(ctx, plainRoutes)
+	if apierrors.IsNotFound(err) { // it was already recorded
+		return nil
+	}
+	return f.lacks(plainRoutes.name, err)
+}
+
 // routes returns the Doors for the routes of one kind. It returns a NotFound error if the cluster does not serve it.
 func (f *finder) routes(ctx context.Context, kind routeKind) ([]Route, error) {
 	list, err := f.listRoutes(ctx, kind)

@@ -14,15 +14,15 @@ import (
 
 var openShiftRoutes = schema.GroupVersionResource{Group: "route.openshift.io", Version: "v1", Resource: "routes"}
 
-// openShift returns the OpenShift Routes to Vault, with and without TLS. The routers are dialed by the public host
-// name, as clients do. Only OpenShift has Routes, so a missing API is not recorded in Ways.Absent.
-func (f *finder) openShift(ctx context.Context) (routes, plain []Route, err error) {
+// findOpenShiftRoutes finds those to Vault, with and without TLS. The routers are dialed by the public host name, as
+// clients do. Only OpenShift has Routes, so a missing API is not recorded in Ways.Absent.
+func (f *finder) findOpenShiftRoutes(ctx context.Context) error {
 	list, err := kube.ListPaged(ctx, f.dynamic.Resource(openShiftRoutes).List, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {
-		return nil, nil, nil
+		return nil
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("listing OpenShift Routes: %w", err)
+		return f.lacks("OpenShift's Route", fmt.Errorf("listing OpenShift Routes: %w", err))
 	}
 	for i := range list.Items {
 		route := &list.Items[i]
@@ -30,12 +30,12 @@ func (f *finder) openShift(ctx context.Context) (routes, plain []Route, err erro
 			continue
 		}
 		if d := f.convertRoute(route); d.Entries != nil {
-			routes = append(routes, d)
+			f.found.Doors = append(f.found.Doors, d)
 		} else {
-			plain = append(plain, d)
+			f.found.Plain = append(f.found.Plain, d)
 		}
 	}
-	return routes, plain, nil
+	return nil
 }
 
 func (f *finder) routeToVault(route *unstructured.Unstructured) bool {

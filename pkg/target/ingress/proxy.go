@@ -48,13 +48,13 @@ var proxyKinds = []proxyKind{
 
 const istioGroup = "networking.istio.io"
 
-// proxies describes the proxy-specific resources that route to Vault. Whether the proxy terminates TLS, and which host
+// findProxies finds the proxy-specific resources that route to Vault. Whether the proxy terminates TLS, and which host
 // names it serves, depends on other resources, which are not read here.
-func (f *finder) proxies(ctx context.Context) ([]string, error) {
+func (f *finder) findProxies(ctx context.Context) error {
 	// Listing a kind without permission is forbidden even if the kind does not exist, so use API discovery first.
 	served, err := f.client.Discovery().ServerGroups()
 	if err != nil {
-		return nil, fmt.Errorf("discovering the cluster's ingress APIs: %w", err)
+		return fmt.Errorf("discovering the cluster's ingress APIs: %w", err)
 	}
 	var found []string
 	for _, group := range served.Groups {
@@ -69,7 +69,7 @@ func (f *finder) proxies(ctx context.Context) ([]string, error) {
 			}
 			if err != nil {
 				if err := f.lacks(resource.GroupResource().String(), err); err != nil {
-					return nil, fmt.Errorf("listing %s: %w", resource.GroupResource(), err)
+					return fmt.Errorf("listing %s: %w", resource.GroupResource(), err)
 				}
 				continue
 			}
@@ -78,7 +78,7 @@ func (f *finder) proxies(ctx context.Context) ([]string, error) {
 					found = append(found, fmt.Sprintf("%s %s/%s (%s) routes to Vault", o.GetKind(), o.GetNamespace(), o.GetName(), kind.group))
 					plain, secure := f.schemes(ctx, kind, o)
 					reads := f.terminates(kind, o)
-					f.unnamed = append(f.unnamed, Proxy{
+					f.found.Proxies = append(f.found.Proxies, Proxy{
 						Object: o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName(), Terminates: reads && (secure || !plain), Plain: reads && plain,
 					})
 				}
@@ -86,7 +86,8 @@ func (f *finder) proxies(ctx context.Context) ([]string, error) {
 		}
 	}
 	slices.Sort(found)
-	return found, nil
+	f.found.Unnamed = append(f.found.Unnamed, found...)
+	return nil
 }
 
 // schemes reports whether an object is known to serve plain HTTP, and whether it may also serve TLS. Only [ToAnyPod]

@@ -35,6 +35,12 @@ func hasAnnotation(annotations map[string]string, pattern *regexp.Regexp) bool {
 	return false
 }
 
+func (f *finder) findIngresses(ctx context.Context) error {
+	routes, err := f.ingresses(ctx)
+	f.found.Doors = append(f.found.Doors, routes...)
+	return f.lacks("Ingress", err)
+}
+
 // ingresses returns the Doors for the rules of Ingress objects.
 func (f *finder) ingresses(ctx context.Context) ([]Route, error) {
 	list, err := kube.ListPaged(ctx, f.client.NetworkingV1().Ingresses("").List, metav1.ListOptions{})
