@@ -109,9 +109,13 @@ func containers(opts Options, planted *control) Source {
 		execute = byExec(opts.Target)
 	}
 	return Source{Name: containersPlace, Each: func(ctx context.Context, visit Visit) error {
-		all, err := vaultContainers(ctx, opts.Target)
+		pods, err := opts.Target.Pods(ctx)
 		if err != nil {
 			return err
+		}
+		var all []container
+		for _, p := range pods {
+			all = append(all, container{p.Namespace, p.Name, opts.Target.Container})
 		}
 		if planted != nil {
 			all = append(all, container{opts.Target.Namespace, planted.name, controlContainer})
@@ -128,18 +132,6 @@ func containers(opts Options, planted *control) Source {
 		}
 		return errors.Join(errs...)
 	}}
-}
-
-func vaultContainers(ctx context.Context, t *target.Target) ([]container, error) {
-	pods, err := t.Pods(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var all []container
-	for _, p := range pods {
-		all = append(all, container{p.Namespace, p.Name, t.Container})
-	}
-	return all, nil
 }
 
 // filesOf returns the name prefix of the files in a container.

@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
@@ -38,7 +37,6 @@ type control struct {
 	needle leak.Needle
 	text   []byte // the needle in all encodings and all supported containers
 	target *target.Target
-	client kubernetes.Interface
 	name   string // name of every planted object
 	// onDisks means that it must also be found on a node's disk.
 	onDisks bool
@@ -47,11 +45,8 @@ type control struct {
 }
 
 func newControl(opts Options) (*control, error) {
-	t := opts.Target
 	random := make([]byte, 36)
-	if _, err := rand.Read(random); err != nil {
-		return nil, fmt.Errorf("generating a secret for the positive control: %w", err)
-	}
+	_, _ = rand.Read(random) // it never returns an error
 	value := []byte(base64.RawURLEncoding.EncodeToString(random[:30]))
 	text, err := leak.Plant(value)
 	if err != nil {
@@ -59,7 +54,7 @@ func newControl(opts Options) (*control, error) {
 	}
 	return &control{
 		needle: leak.Needle{Name: "positive control of the places", Value: value}, text: text,
-		target: t, client: t.Client, onDisks: opts.Disks != nil, name: fmt.Sprintf("leak-control-%x", random[30:]),
+		target: opts.Target, onDisks: opts.Disks != nil, name: fmt.Sprintf("leak-control-%x", random[30:]),
 	}, nil
 }
 
@@ -73,7 +68,7 @@ func (c *control) meta() metav1.ObjectMeta {
 // plant puts the control into a Secret, a ConfigMap, an event and a pod. The pod has it in its environment and in a file,
 // and writes it to its log and its termination message. plant waits until the pod's container has a previous log.
 func (c *control) plant(ctx context.Context) error {
-	core := c.client.CoreV1()
+	core := c.target.Client.CoreV1()
 	namespace := c.target.Namespace
 	value := string(c.needle.Value)
 	pod, err := c.pod(ctx)
@@ -137,8 +132,8 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 	if err != nil {
 		return nil, fmt.Errorf("finding an image for the positive control: %w", err)
 	}
-	i := slices.IndexFunc(vault.Spec.Containers, func(container corev1.Container) bool { return container.Name == c.target.Container })
-	if i < 0 {
+	original := kube.Container(vault.Spec, c.target.Container)
+	if original.Name == "" {
 		return nil, fmt.Errorf("%s has no container %s whose image could run the positive control", c.target.Workload(), c.target.Container)
 	}
 	template := vault.Spec
@@ -155,7 +150,7 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 			SecurityContext: security,
 			Volumes:         []corev1.Volume{{Name: "state", EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			Containers: []corev1.Container{{
-				Name: controlContainer, Image: template.Containers[i].Image, ImagePullPolicy: corev1.PullIfNotPresent,
+				Name: controlContainer, Image: original.Image, ImagePullPolicy: corev1.PullIfNotPresent,
 				Command:         []string{"/bin/sh", "-c", controlScript},
 				Env:             []corev1.EnvVar{{Name: "CONTROL", Value: string(c.needle.Value)}},
 				Resources:       kube.SmallRequests(),
@@ -167,7 +162,7 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 }
 
 func (c *control) helpers() kube.Helpers {
-	return kube.Helpers{Client: c.client, Namespace: c.target.Namespace, Purpose: "positive control"}
+	return kube.Helpers{Client: c.target.Client, Namespace: c.target.Namespace, Purpose: "positive control"}
 }
 
 // remove deletes the planted objects.

@@ -3,14 +3,12 @@ package places
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"strings"
 
 	secretmanager "cloud.google.com/go/secretmanager/apiv1"
 	"cloud.google.com/go/secretmanager/apiv1/secretmanagerpb"
-	"google.golang.org/api/iterator"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -49,11 +47,7 @@ func records(custody custodian, t *target.Target) Source {
 func recordOf(ctx context.Context, api *secretmanager.Client, secret *secretmanagerpb.Secret) ([]byte, error) {
 	messages := []proto.Message{secret}
 	versions := api.ListSecretVersions(ctx, &secretmanagerpb.ListSecretVersionsRequest{Parent: secret.GetName()})
-	for {
-		version, err := versions.Next()
-		if errors.Is(err, iterator.Done) {
-			break
-		}
+	for version, err := range versions.All() {
 		if err != nil {
 			return nil, fmt.Errorf("listing the versions of %s in the key store: %w", path.Base(secret.GetName()), err)
 		}

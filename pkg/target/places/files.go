@@ -2,6 +2,7 @@ package places
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,27 +63,20 @@ const DisksPlace = "disks of the nodes"
 const nodePrefix = "node "
 
 // disks searches the disks of all nodes.
-func disks(client kubernetes.Interface, opts Options) []Source {
-	if opts.Disks == nil {
-		return []Source{{Name: DisksPlace, Each: func(context.Context, Visit) error {
+func disks(client kubernetes.Interface, access Disks) Source {
+	return Source{Name: DisksPlace, Each: func(ctx context.Context, visit Visit) error {
+		if access == nil {
 			return errors.New("no access to the nodes: etcd files, rotated logs and volumes were not searched")
-		}}}
-	}
-	return []Source{{Name: DisksPlace, Each: func(ctx context.Context, visit Visit) error {
+		}
 		nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return fmt.Errorf("listing the nodes of the cluster: %w", err)
 		}
 		var errs []error
 		for _, node := range nodes.Items {
-			archive, err := opts.Disks.Archive(ctx, node.Name, DefaultPaths...)
-			if err != nil {
-				errs = append(errs, fmt.Errorf("the disk of node %s: %w", node.Name, err))
-				continue
-			}
-			err = eachEntry(archive, nodePrefix+node.Name+": ", visit)
-			if closeErr := archive.Close(); err == nil && closeErr != nil {
-				err = closeErr
+			archive, err := access.Archive(ctx, node.Name, DefaultPaths...)
+			if err == nil {
+				err = cmp.Or(eachEntry(archive, nodePrefix+node.Name+": ", visit), archive.Close())
 			}
 			if err != nil {
 				errs = append(errs, fmt.Errorf("the disk of node %s: %w", node.Name, err))
@@ -92,7 +86,7 @@ func disks(client kubernetes.Interface, opts Options) []Source {
 			}
 		}
 		return errors.Join(errs...)
-	}}}
+	}}
 }
 
 // eachEntry visits the files of a tar archive.

@@ -20,9 +20,7 @@ func logs(client kubernetes.Interface) Source {
 		var errs []error
 		for i := range all {
 			for _, c := range statuses(&all[i]) {
-				if err := eachLog(ctx, client, &all[i], c, visit); err != nil {
-					errs = append(errs, err)
-				}
+				errs = append(errs, eachLog(ctx, client, &all[i], c, visit))
 				if ctx.Err() != nil {
 					return ctx.Err()
 				}

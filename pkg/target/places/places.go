@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
@@ -109,7 +108,7 @@ func secrets(ctx context.Context, opts Options) ([]leak.Needle, error) {
 
 // sources returns all places, including those that cannot be searched. planted may be nil.
 func sources(opts Options, planted *control) ([]Source, error) {
-	config := kube.Fast(rest.CopyConfig(opts.Target.Config))
+	config := kube.Fast(opts.Target.Config)
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for %s: %w", config.Host, err)
@@ -121,7 +120,7 @@ func sources(opts Options, planted *control) ([]Source, error) {
 	for _, dir := range opts.Dirs {
 		list = append(list, files(dir))
 	}
-	return append(append(list, disks(client, opts)...), opts.Sources...), nil
+	return append(append(list, disks(client, opts.Disks)), opts.Sources...), nil
 }
 
 // search searches one kind of place. The positive control is prepended to the first item.
