@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -35,7 +36,13 @@ func TestSnapshotIsUnpackedOnTheDataVolume(t *testing.T) {
 	}
 	write(t, filepath.Join(unpacked, "snapshot123"), "of a restore that was cut short")
 	cmd := container.Command(deploy.FS, "TMPDIR="+unpacked)
-	if err := cmd.Run(); err != nil {
+	// The supervisor's loop outlives Vault, and only the end of a container would stop it.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+	if err := cmd.Wait(); err != nil {
 		t.Fatal(err)
 	}
 	if seen, err := os.ReadFile(filepath.Join(dir, "seen")); err != nil || len(seen) > 0 {
