@@ -39,10 +39,10 @@ type DrillOptions struct {
 // Drill restores a backup into an isolated copy of Vault, unseals it and uses it. It writes the report to
 // DrillOptions.Artifacts and to the output of t, and marks t as failed unless the answer is Go. The field Drill of the
 // report has the backup's age and the recovery time.
-func Drill(t *testing.T, opts DrillOptions) *report.Report {
+func Drill(t testing.TB, opts DrillOptions) *report.Report {
 	t.Helper()
 	opts.Artifacts = cmp.Or(opts.Artifacts, t.ArtifactDir())
-	r, err := opts.run(t.Context(), t.Output(), rehearsalTimeout(t.Deadline()))
+	r, err := opts.run(t.Context(), t.Output(), rehearsalTimeout(deadlineOf(t)()))
 	if r == nil {
 		t.Fatalf("cannot start the drill: %v", err)
 	}

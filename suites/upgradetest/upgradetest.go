@@ -82,12 +82,12 @@ type Options struct {
 
 // Run checks the upgrade and rehearses it on copies of Vault. It writes the report to Options.Artifacts and to the
 // output of t, and marks t as failed unless the answer is Go.
-func Run(t *testing.T, opts Options) Answer {
+func Run(t testing.TB, opts Options) Answer {
 	t.Helper()
 	if opts.Artifacts == "" {
 		opts.Artifacts = t.ArtifactDir()
 	}
-	answer, err := opts.run(t.Context(), t.Output(), t.Deadline)
+	answer, err := opts.run(t.Context(), t.Output(), deadlineOf(t))
 	switch {
 	case err != nil:
 		t.Errorf("cannot determine whether the upgrade is safe: %v", err)
@@ -178,6 +178,14 @@ func clientOf(copied rehearse.Copy) (*api.Client, error) {
 		return nil, err
 	}
 	return vaultclient.New(config, copied.Token)
+}
+
+// deadlineOf returns the function that reports the deadline of a test. A benchmark has none.
+func deadlineOf(t testing.TB) func() (time.Time, bool) {
+	if test, ok := t.(*testing.T); ok {
+		return test.Deadline
+	}
+	return func() (time.Time, bool) { return time.Time{}, false }
 }
 
 // rehearsalTimeout leaves time to delete the copies before go test ends the process.
