@@ -125,7 +125,6 @@ func TestProgramsAreCompiledForTheirArchitecture(t *testing.T) {
 	testutil.FakeProgram(t, "go", "#!/bin/sh\nwhile [ \"$1\" != -o ]; do shift; done\necho \"for $GOARCH\" >\"$2\"\n")
 	t.Setenv("GOARCH", "of nobody")
 	root := module(t, "cmd/x/main.go", "package main\n\nfunc main() {}\n")
-	write(t, filepath.Join(root, "go.sum"), "")
 	other := Architectures[0]
 	if other == runtime.GOARCH {
 		other = Architectures[1]
