@@ -41,7 +41,7 @@ type kindCluster struct {
 	env    *environment.Environment
 	// version is the version of Vault that the stack had at the start. Both Vaults get it.
 	version string
-	// chart is nil unless --vaults selects it.
+	// chart is nil until renderChart is called.
 	chart *sandbox.Sandbox
 }
 
@@ -61,9 +61,6 @@ func newKindCluster(ctx context.Context, b *testing.B) *kindCluster {
 	unlock, err := k.env.Lock(ctx)
 	harness.Must(b, err)
 	b.Cleanup(unlock)
-	if slices.Contains(*vaults, chartVault) {
-		k.renderChart(ctx)
-	}
 	return k
 }
 

@@ -6,6 +6,13 @@
 //	1,000 mounts, 20,000 leases, 300 MB  267 s, 255 MiB  189 s, 208 MiB  243 s, 246 MiB
 //	a tenth of that                      22 s, 336 MiB   25 s, 181 MiB   189 s, 206 MiB
 //
+// # The duration of each job
+//
+// BenchmarkJobs times each job on an empty stack, fills it, and times them again. --sizes selects one size, and
+// -test.bench=Jobs//gate one job.
+//
+//	make e2e NAME=size E2E_TIMEOUT=2h ARGS='-test.run=NONE -test.bench=Jobs'
+//
 // # The measured outages
 //
 // BenchmarkFigures runs the stack and HashiCorp's hardened chart on the same nodes, and injects each fault into them

@@ -54,13 +54,18 @@ func testSize(t *testing.T, mounts int) {
 	})
 	t.Run("quick", func(t *testing.T) {
 		g := NewWithT(t)
-		// With these budgets, only a hidden limit can fail a healthy Vault.
-		budgets := testutil.WriteFile(t, filepath.Join(t.TempDir(), "budgets.yaml"), "{RES-02: 1m, RES-03: 1m, RES-05: 1m, RES-08: 2m}")
-		r, memory := certify(t, "--kubeconfig", harness.Kubeconfig(), "--profile", "quick", "--budgets", budgets)
+		r, memory := certify(t, "--kubeconfig", harness.Kubeconfig(), "--profile", "quick", "--budgets", generousBudgets(t))
 		g.Expect(expect.Verify(r, expect.Each(expect.Passes, "BOOT-08 OPS-13 RES-02 RES-03 RES-05")...)).To(Succeed())
 		g.Expect(r.Promises).NotTo(ContainElement(HaveField("Status", report.Violated)))
 		g.Expect(memory).To(BeNumerically("<=", maxMemory))
 	})
+}
+
+// generousBudgets returns a file of budgets with which only a hidden limit can fail a healthy Vault.
+func generousBudgets(t testing.TB) (path string) {
+	const budgets = `{ACT-05: 1m, ACT-07: 1m, ACT-08: 1m, RES-01: 1m, RES-02: 1m, RES-03: 1m, RES-05: 1m,
+  RES-06: 1m, RES-07: 1m, RES-08: 2m, RES-11: 1m}`
+	return testutil.WriteFile(t, filepath.Join(t.TempDir(), "budgets.yaml"), budgets)
 }
 
 // certify returns the report and the peak memory in bytes.
@@ -77,12 +82,12 @@ func certify(t *testing.T, args ...string) (*report.Report, int64) {
 }
 
 // auditToken returns a file with a token that has only the documented policy.
-func auditToken(t *testing.T) (path string) {
+func auditToken(t testing.TB) (path string) {
 	t.Helper()
 	vault, err := target.Find(t.Context(), harness.Config(t), target.Options{Namespace: stack.DefaultNamespace})
 	harness.Must(t, err)
 	harness.Must(t, vault.WithProvisioner(t.Context(), func(c *api.Client) error {
-		auth, err := target.MakeToken(t.Context(), c, "vaultproof-auditor", audit.Policy, "10m")
+		auth, err := target.MakeToken(t.Context(), c, "vaultproof-auditor", audit.Policy, "30m")
 		if err == nil {
 			path = testutil.WriteFile(t, filepath.Join(t.TempDir(), "token"), auth.ClientToken)
 		}

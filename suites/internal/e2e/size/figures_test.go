@@ -81,6 +81,9 @@ func BenchmarkFigures(b *testing.B) {
 		journals: filepath.Join(artifacts, "journals"),
 		dir:      filepath.Join(artifacts, time.Now().UTC().Format("20060102t150405")),
 	}
+	if slices.Contains(*vaults, chartVault) {
+		run.cluster.renderChart(ctx)
+	}
 	harness.Must(b, os.MkdirAll(run.dir, 0o755))
 	progress("saving the logs and the table in %s", run.dir)
 	for _, size := range *sizes {

@@ -1,0 +1,73 @@
+//go:build e2e
+
+package size
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/upgradetest"
+	"github.com/vaultproof/vaultproof/suites/vaulttest"
+)
+
+// BenchmarkJobs times each job on the stack, through the command and through the library. A job that does not pass
+// fails the benchmark.
+func BenchmarkJobs(b *testing.B) {
+	for _, size := range slices.Backward(*sizes) { // the stack starts empty
+		b.Run(string(size), func(b *testing.B) {
+			cluster := newKindCluster(b.Context(), b)
+			closeKeyStore(cluster.prepare(b.Context(), stackVault, size))
+			for _, j := range jobsOn(b, cluster.version) {
+				b.Run(j.name+"/command", j.command)
+				b.Run(j.name+"/library", func(b *testing.B) {
+					for b.Loop() {
+						j.library(b)
+					}
+				})
+			}
+		})
+	}
+}
+
+type job struct {
+	name    string
+	flags   []string
+	library func(*testing.B)
+}
+
+func (j job) command(b *testing.B) {
+	shared := []string{j.name, "--kubeconfig", harness.Kubeconfig(), "-n", stack.DefaultNamespace, "--artifacts", artifacts(b)}
+	for b.Loop() {
+		harness.Command(b, slices.Concat(shared, j.flags)...).MustSucceed()
+	}
+}
+
+func artifacts(b *testing.B) string { return harness.Reports(b, b.Name()) }
+
+// jobsOn returns the jobs for a stack of that version. The gate's copies get the same version, which takes the same
+// steps as a newer one.
+func jobsOn(b *testing.B, version string) []job {
+	kubeconfig, namespace, token := harness.Kubeconfig(), stack.DefaultNamespace, auditToken(b)
+	budgets := generousBudgets(b)
+	return []job{
+		{"audit", []string{"--token-file", token}, func(b *testing.B) {
+			options := vaulttest.Options{Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b), TokenFile: token}
+			vaulttest.Start(b, options).Certify(b, "audit")
+		}},
+		{"drill", nil, func(b *testing.B) {
+			upgradetest.Drill(b, upgradetest.DrillOptions{Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b)})
+		}},
+		{"gate", []string{"--to", version}, func(b *testing.B) {
+			upgradetest.Run(b, upgradetest.Options{Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b), To: version})
+		}},
+		{"failover", []string{"--trials", "1", "--budgets", budgets}, func(b *testing.B) {
+			options := vaulttest.Options{Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b)}
+			vaulttest.Start(b, options).Certify(b, "failover", func(o *conformance.Options) {
+				o.Trials, o.Budgets = 1, budgets
+			})
+		}},
+	}
+}
