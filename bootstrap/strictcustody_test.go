@@ -2,6 +2,7 @@ package main
 
 import (
 	"testing"
+	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
@@ -20,7 +21,7 @@ func TestFirstStartWithStrictKeyStore(t *testing.T) {
 	p.startSidecar()
 	p.await("ready", settle, ready)
 	p.await("provisioned", settle, func(s status.Status) bool { return s.Provisioned })
-	log, err := r.Custody.Admin.AccessLog(t.Context())
+	log, err := r.Custody.Admin.AccessLog(t.Context(), time.Time{})
 	must(t, err)
 	calls := map[string]int{}
 	for _, call := range log {

@@ -15,7 +15,6 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
-	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // Pod is the sidecar of pod vault-0.
@@ -30,7 +29,7 @@ func Connect(t testing.TB, address, ca string) Pod {
 }
 
 // Provision runs the state machine until Vault is unsealed and provisioned.
-func (p Pod) Provision(t testing.TB, ring *keys.Ring, _ *custody.Client, holder string) {
+func (p Pod) Provision(t testing.TB, ring *keys.Ring, holder string) {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	hcl, err := policies.Load("")

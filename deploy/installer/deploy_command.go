@@ -3,7 +3,6 @@ package installer
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -21,8 +20,8 @@ import (
 type DeployOptions struct {
 	// Settings is the path of a settings file; it may be empty.
 	Settings string
-	// Flags override the file where they are set; see AddFlags.
-	Flags *flag.FlagSet
+	// Flags has the values of the flags that were set, by name. They override the file; see AddFlags.
+	Flags map[string]string
 	// DryRun stops after the prerequisites and the changes are printed.
 	DryRun bool
 	// ForRestore does not wait until Vault is initialized; see stack.Options.

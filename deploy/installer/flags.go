@@ -2,13 +2,14 @@ package installer
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/spf13/pflag"
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
@@ -104,7 +105,7 @@ var settings = map[string]setting{
 }
 
 // AddFlags adds the flags that only a deployment has.
-func AddFlags(flags *flag.FlagSet) {
+func AddFlags(flags *pflag.FlagSet) {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		switch usage := settings[name].usage; {
 		case slices.Contains(switches, name):
@@ -119,7 +120,7 @@ func AddFlags(flags *flag.FlagSet) {
 var neverEmpty = []string{"custody-prefix", "digests", "snapshots"}
 
 // Load reads the settings file, if one is given, and overrides its fields with the flags that were set.
-func Load(path string, flags *flag.FlagSet) (Settings, error) {
+func Load(path string, flags map[string]string) (Settings, error) {
 	var s Settings
 	var source *bounded.Source
 	var err error
@@ -129,11 +130,11 @@ func Load(path string, flags *flag.FlagSet) (Settings, error) {
 		}
 	}
 	err = bounded.RefuseEmptyFlags(flags, neverEmpty...)
-	flags.Visit(func(f *flag.Flag) {
-		if one, ok := settings[f.Name]; ok && err == nil {
-			err = one.set(&s, f.Value.String())
+	for _, name := range slices.Sorted(maps.Keys(flags)) {
+		if one, ok := settings[name]; ok && err == nil {
+			err = one.set(&s, flags[name])
 		}
-	})
+	}
 	if err != nil {
 		return s, err
 	}
@@ -149,9 +150,13 @@ func Load(path string, flags *flag.FlagSet) (Settings, error) {
 }
 
 // setByFlag reports whether a flag overrides a field. A flag has the same words as its field.
-func setByFlag(flags *flag.FlagSet, field string) (set bool) {
+func setByFlag(flags map[string]string, field string) bool {
 	field, _, _ = strings.Cut(field, "[")
 	words := strings.NewReplacer("-", "", ".", "")
-	flags.Visit(func(f *flag.Flag) { set = set || strings.EqualFold(words.Replace(f.Name), words.Replace(field)) })
-	return set
+	for name := range settings {
+		if _, given := flags[name]; given && strings.EqualFold(words.Replace(name), words.Replace(field)) {
+			return true
+		}
+	}
+	return false
 }

@@ -1,7 +1,6 @@
 package installer
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -30,7 +29,7 @@ func loadPatched(t *testing.T, patches string) (Deployment, error) {
 			t.Fatal(err)
 		}
 	}
-	s, err := Load(filepath.Join(dir, "stack.yaml"), flag.NewFlagSet("", flag.ContinueOnError))
+	s, err := Load(filepath.Join(dir, "stack.yaml"), nil)
 	if err != nil {
 		return Deployment{}, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/hashicorp/vault/api"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 const raftConfiguration = "sys/storage/raft/configuration"
@@ -58,7 +58,7 @@ func countWith(ctx context.Context, vault *api.Client, store custody.Store, pref
 		vault.SetToken(string(secret.Payload))
 		answer, err := vault.Logical().ReadWithContext(ctx, raftConfiguration)
 		vault.ClearToken()
-		if target.HasStatus(err, http.StatusForbidden) {
+		if vaultclient.Forbidden(err) {
 			problems = append(problems, fmt.Errorf("the token in %s lacks permission to read %s", id, raftConfiguration))
 			continue
 		}

@@ -18,7 +18,7 @@ func (r *Case) findingsOf(err error) (findings []report.Finding) {
 		f.Detail = bounded.Redact(part.cause.Detail)
 		f.Formerly = part.cause.Formerly
 		if c := part.cause; c.Risk != 0 || c.Problem != "" || c.Fix != "" {
-			f.Advice = &report.Advice{Rank: int(c.Risk), Problem: c.Problem, Mend: r.forProduct(c.Fix)}
+			f.Advice = &report.Advice{Rank: int(c.Risk), Problem: c.Problem, Fix: r.forProduct(c.Fix)}
 		}
 		if blocked, ok := errors.AsType[report.BlockedError](part.error); ok && blocked.By != r.Check.ID {
 			f.BlockedBy = blocked.By
@@ -98,7 +98,7 @@ func (r *Case) Violations(p report.Promise) error {
 		m := message{v.Object, strings.Join(v.Observed, "; ")}
 		cause := Cause{ID: v.Cause, Detail: v.Detail, Formerly: v.Formerly, Legacy: v.Legacy}
 		if v.Advice != nil {
-			cause.Risk, cause.Problem, cause.Fix = Risk(v.Advice.Rank), v.Advice.Problem, v.Advice.Fix()
+			cause.Risk, cause.Problem, cause.Fix = Risk(v.Advice.Rank), v.Advice.Problem, v.Advice.Fix
 		}
 		switch {
 		case v.Check != r.Check.ID:

@@ -4,34 +4,21 @@ import (
 	"context"
 
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
-	"github.com/vaultproof/vaultproof/pkg/target"
 )
-
-// MonitorFunc records the current state of the target, and then observes it in the background until ctx ends. secrets
-// are the keys and tokens that the run knows.
-type MonitorFunc func(ctx context.Context, t *target.Target, secrets []leak.Needle) MonitorResult
 
 // MonitorResult ends a monitor and evaluates what has happened since its start. It returns the same errors as a [Body].
 type MonitorResult func(ctx context.Context, r *Case) error
 
-// RecorderFunc is like a [MonitorFunc] that adds what it observes to r.Log.
+// RecorderFunc records the current state of the target, and then adds what it observes to r.Log in the background until
+// ctx ends. secrets are the keys and tokens that the run knows.
 type RecorderFunc func(ctx context.Context, r *Case, secrets []leak.Needle) MonitorResult
 
-// Monitor extends a read-only check to evidence that exists only during a disruption, such as the log of a pod that is
+// Recorder extends a read-only check to evidence that exists only during a disruption, such as the log of a pod that is
 // deleted. The run calls start before its first restart or fault, and adds the result to the check's at its end. A
-// missing permission is reported, but does not change that result. The profile failover runs the monitor without the
-// check.
-func Monitor(check Check, start MonitorFunc) bool {
-	registry.Monitors[check.ID] = MonitorEntry{Start: func(ctx context.Context, r *Case, secrets []leak.Needle) MonitorResult {
-		return start(ctx, r.Target, secrets)
-	}}
-	return true
-}
-
-// Recorder is like [Monitor] for the evidence of a promise. Every run that disrupts Vault starts it, unless the profile
-// excludes the check with "!".
+// missing permission is reported, but does not change that result. Every run that disrupts Vault calls start, unless
+// the profile excludes the check with "!".
 func Recorder(check Check, start RecorderFunc) bool {
-	registry.Monitors[check.ID] = MonitorEntry{start, true}
+	registry.Monitors[check.ID] = start
 	return true
 }
 

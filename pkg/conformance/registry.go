@@ -14,7 +14,7 @@ type Registry struct {
 	Checks []Entry
 	// Statics, Monitors and Causes are indexed by check ID.
 	Statics      map[string]Static
-	Monitors     map[string]MonitorEntry
+	Monitors     map[string]RecorderFunc
 	Causes       map[string][]Cause
 	ClientGuards []ClientGuard
 	ReadSize     func(context.Context, *Case) report.Size
@@ -30,14 +30,7 @@ type Entry struct {
 	Custom bool
 }
 
-// MonitorEntry is a registered [MonitorFunc] or [RecorderFunc]. Only the runner needs it.
-type MonitorEntry struct {
-	Start RecorderFunc
-	// Recorder means that it runs whether or not its check is selected.
-	Recorder bool
-}
-
-var registry = Registry{Statics: map[string]Static{}, Monitors: map[string]MonitorEntry{}, Causes: map[string][]Cause{}}
+var registry = Registry{Statics: map[string]Static{}, Monitors: map[string]RecorderFunc{}, Causes: map[string][]Cause{}}
 
 // Registered returns the registry of this program.
 func Registered() *Registry { return &registry }

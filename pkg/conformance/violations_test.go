@@ -10,7 +10,7 @@ import (
 func TestViolationsBecomeFindings(t *testing.T) {
 	proven := report.Violation{Check: "OPS-08",
 		Cause: "new", Formerly: "old", Legacy: true, Object: "Job init", Detail: "token", Observed: []string{"it leaked"},
-		Advice: &report.Advice{Rank: 1, Problem: "A leak", Mend: "Revoke it."}}
+		Advice: &report.Advice{Rank: 1, Problem: "A leak", Fix: "Revoke it."}}
 	second, unjudged, foreign := proven, proven, proven
 	second.Detail, unjudged.Unjudged, foreign.Check = "key", "the machine was overloaded", "ISO-11"
 	evaluate := func(violations ...report.Violation) (report.Check, error) {

@@ -24,7 +24,7 @@ func (r *Case) WarnAbout(object, format string, args ...any) {
 func (r *Case) WarnOf(cause Cause, format string, args ...any) {
 	advice := &report.Advice{
 		Rank:    int(cmp.Or(cause.Risk, r.Check.Remediation.Risk)),
-		Problem: cause.Problem, Mend: r.forProduct(cmp.Or(cause.Fix, r.Check.Remediation.Fix)),
+		Problem: cause.Problem, Fix: r.forProduct(cmp.Or(cause.Fix, r.Check.Remediation.Fix)),
 	}
 	w := report.Warning{Text: fmt.Sprintf(format, args...), Cause: cause.ID, Advice: advice}
 	r.warn(warning{Warning: w, cause: cause})

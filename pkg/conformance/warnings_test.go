@@ -40,8 +40,8 @@ func TestWarningsAreClassified(t *testing.T) {
 	r.NotTested("d cannot be read")
 	gomega.NewWithT(t).Expect(r.result(nil, 0).TypedWarnings()).To(gomega.Equal([]report.Warning{
 		{Check: "OWN-01", Text: "a is slow: replace it", Advice: &report.Advice{Rank: 2}},
-		{Check: "OWN-01", Text: "b is missing", Cause: "no-b", Advice: &report.Advice{Rank: 1, Problem: "There is no b", Mend: "Add b."}},
-		{Check: "OWN-01", Text: "c is old", Cause: "old-c", Advice: &report.Advice{Rank: 2, Mend: "Fix the check."}},
+		{Check: "OWN-01", Text: "b is missing", Cause: "no-b", Advice: &report.Advice{Rank: 1, Problem: "There is no b", Fix: "Add b."}},
+		{Check: "OWN-01", Text: "c is old", Cause: "old-c", Advice: &report.Advice{Rank: 2, Fix: "Fix the check."}},
 		{Check: "OWN-01", Text: "d cannot be read", NotTested: true},
 	}))
 }

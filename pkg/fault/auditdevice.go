@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 const (
@@ -67,7 +68,7 @@ func (e *Env) DisableAuditDevice(
 	}
 	//lint:ignore ownership the caller has proof that vaultproof created this Vault for testing
 	err = admin.Sys().DisableAuditWithContext(ctx, path)
-	if err != nil && !target.HasStatus(err, http.StatusInternalServerError) { // no device may be left to log the response
+	if err != nil && !vaultclient.HasStatus(err, http.StatusInternalServerError) { // no device may be left to log the response
 		return enable, fmt.Errorf("disabling audit device %s: %w", path, err)
 	}
 	return enable, nil

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -54,7 +53,7 @@ func (e *Env) CreateLoginRole(ctx context.Context, t *target.Target, admin *api.
 		return "", err
 	}
 	leftover, err := loginRoleMounts(ctx, admin, role, e.Namespace, mounts)
-	unique := owned.IsKept(err) || target.HasStatus(err, http.StatusForbidden)
+	unique := owned.IsKept(err) || vaultclient.Forbidden(err)
 	if unique {
 		role = vaultclient.UniqueName(role)
 	} else if err != nil {

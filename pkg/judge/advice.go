@@ -19,7 +19,7 @@ import (
 // withFix returns a finding with another fix.
 func withFix(f report.Finding, fix string) report.Finding {
 	f.Advice = new(*f.Advice)
-	f.Advice.Mend = fix
+	f.Advice.Fix = fix
 	return f
 }
 
@@ -55,7 +55,7 @@ func (u *unsealing) explain(l *lapse) {
 	default:
 		return
 	}
-	l.finding.Advice = &report.Advice{Rank: 2, Problem: problem, Mend: fix}
+	l.finding.Advice = &report.Advice{Rank: 2, Problem: problem, Fix: fix}
 }
 
 // emptyPodFix returns the fix for a pod that returned without its data.
@@ -216,7 +216,7 @@ func secondClusterAdvice(events []timeline.Event) *report.Advice {
 	return &report.Advice{
 		Rank: 1, Problem: secondVaultTitle,
 		Cost: "Clients reach two Vaults with different data and keys.",
-		Mend: what + " Stop the Job, sidecar or script that runs `vault operator init`, and check that it did not " +
+		Fix: what + " Stop the Job, sidecar or script that runs `vault operator init`, and check that it did not " +
 			"overwrite the stored unseal keys. It must never initialize a pod once the Vault exists.",
 	}
 }
@@ -228,13 +228,13 @@ func (j Judgement) advise(events []timeline.Event) *report.Advice {
 	}
 	const stop = "Stop storing new secrets in this Vault. "
 	if older, _ := history.Indexes(events); len(older) > 0 {
-		return &report.Advice{Mend: fmt.Sprintf(stop+"Pod %s had older Raft data at %s than before: "+
+		return &report.Advice{Fix: fmt.Sprintf(stop+"Pod %s had older Raft data at %s than before: "+
 			"find what restored or replaced its data.", older[0].Key, clock(older[0].At))}
 	}
 	if j.Linear.Verdict == history.Violation {
 		return nil
 	}
-	return &report.Advice{Mend: stop + "Find what changed its data at the time of the first violation, such as a " +
+	return &report.Advice{Fix: stop + "Find what changed its data at the time of the first violation, such as a " +
 		"restored snapshot or volume. " + history.File + " has every request and response."}
 }
 

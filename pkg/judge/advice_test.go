@@ -18,7 +18,7 @@ func wantFix(t *testing.T, p report.Promise, want string) {
 	}
 	var got string
 	if advice := p.Violations[0].Advice; advice != nil {
-		got = advice.Fix()
+		got = advice.Fix
 	}
 	if !strings.Contains(got, want) || want == "" && got != "" {
 		t.Errorf("the fix is %q, want %q", got, want)

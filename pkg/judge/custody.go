@@ -93,10 +93,10 @@ func withLeak(all []report.Violation, e timeline.Event) []report.Violation {
 		// An acceptance of the entire check never covered more.
 		Legacy: !s.During && !s.External && e.Subject != string(timeline.Files)}
 	if causes.atRest != "" {
-		v.Advice = &report.Advice{Problem: causes.atRest, Mend: causes.fix}
+		v.Advice = &report.Advice{Problem: causes.atRest, Fix: causes.fix}
 	}
 	if s.During {
-		v.Advice = &report.Advice{Problem: causes.duringFaults, Mend: causes.fix}
+		v.Advice = &report.Advice{Problem: causes.duringFaults, Fix: causes.fix}
 		v.Formerly = causes.former.ID
 		v.Observed[0] = "at " + clock(v.At) + ", " + s.Text
 	} else if !s.Written.IsZero() {

@@ -99,7 +99,7 @@ func TestCustodyReportsALeakOnce(t *testing.T) {
 	want := []report.Violation{{At: atRest.Written, Check: "OPS-08",
 		Cause: "secret-in-log", Formerly: "secret-logged-during-faults", Legacy: true,
 		Object: loggedKey.Object, Detail: loggedKey.Detail, Observed: []string{loggedKey.Text + " since 2026-02-28 12:00:00 UTC"},
-		Advice: &report.Advice{Problem: "A container writes a secret to its log", Mend: leakCauses[timeline.Logs].fix}}}
+		Advice: &report.Advice{Problem: "A container writes a secret to its log", Fix: leakCauses[timeline.Logs].fix}}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -163,7 +163,7 @@ func TestAdviceForAnEchoedKeyNamesTheScript(t *testing.T) {
 	if advice == nil {
 		t.Fatal("the violation has only the advice of its check, which is to change the log level")
 	}
-	if !strings.Contains(advice.Mend, "removing echo") {
-		t.Errorf("the advice is %q", advice.Mend)
+	if !strings.Contains(advice.Fix, "removing echo") {
+		t.Errorf("the advice is %q", advice.Fix)
 	}
 }

@@ -17,7 +17,7 @@ func TestRoutingByReadiness(t *testing.T) {
 
 	slow, _ := Routing(failover.at(40, timeline.Endpoints, service, "b").served(41).until(200))
 	wantPromise(t, slow, report.Violated, "routed by readiness to a and b, for 30s")
-	if fix := slow.Violations[0].Advice.Fix(); fix != ReadinessFix {
+	if fix := slow.Violations[0].Advice.Fix; fix != ReadinessFix {
 		t.Errorf("the fix is %q", fix)
 	}
 }

@@ -19,7 +19,7 @@ import (
 // RoutingLost is the finding of a Service that does not follow the active pod.
 var RoutingLost = report.Finding{Cause: "routing-does-not-follow-leader", Advice: &report.Advice{
 	Rank: 2, Problem: "The Service does not follow the active pod",
-	Mend: "Check that Vault's service account may patch its pods, that nothing else sets the active label, " +
+	Fix: "Check that Vault's service account may patch its pods, that nothing else sets the active label, " +
 		"and that the Service selects that label and no particular pod.",
 }}
 

@@ -25,14 +25,14 @@ func TitledFindings(check string) (all []report.Finding) {
 	add := func(cause, fix string, titles ...string) {
 		for _, title := range titles {
 			if title != "" {
-				all = append(all, report.Finding{Cause: cause, Advice: &report.Advice{Problem: title, Mend: fix}})
+				all = append(all, report.Finding{Cause: cause, Advice: &report.Advice{Problem: title, Fix: fix}})
 			}
 		}
 	}
 	switch check {
 	case "REH-06":
 		for _, f := range []report.Finding{failsToStart, returnsEmpty} {
-			add(f.Cause, f.Advice.Fix(), f.Advice.Problem)
+			add(f.Cause, f.Advice.Fix, f.Advice.Problem)
 		}
 		add(staysSealed.Cause, "", probeRestartsTitle(timeline.LivenessProbe), probeRestartsTitle(timeline.StartupProbe),
 			outOfMemoryTitle, restartsTitle)

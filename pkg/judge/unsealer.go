@@ -41,7 +41,7 @@ func unsealerDefect(e timeline.Event) (_ report.Finding, found bool) {
 				", so restarted pods then stay sealed"},
 			Advice: &report.Advice{
 				Rank: 2, Problem: "The unsealer does not survive a drain of its node",
-				Mend: "Run the unsealer as a Deployment that can move to another node, or as a sidecar of Vault.",
+				Fix: "Run the unsealer as a Deployment that can move to another node, or as a sidecar of Vault.",
 			},
 		}, true
 	case e.Kind == timeline.Setting && e.Subject == SettingUnsealerDefect:

@@ -20,7 +20,7 @@ const sliceController = "endpointslice-controller.k8s.io"
 
 // Endpoint is a ready address of a Service.
 type Endpoint struct {
-	Address string
+	Service, Address string
 	// Pod has this address. Its name is empty if none does.
 	Pod corev1.Pod
 	// Name is the name of Pod. Without one, it is that of the deleted pod to which the slice refers, or else Address.
@@ -64,6 +64,7 @@ func ReadyEndpoints(all []discoveryv1.EndpointSlice, pods []corev1.Pod) []Endpoi
 			}
 			for _, address := range listed.Addresses {
 				e := Endpoint{Address: address, Pod: owners[address], StraySlice: ready[address].StraySlice}
+				e.Service = slice.Labels[discoveryv1.LabelServiceName]
 				e.Name = cmp.Or(e.Pod.Name, deleted, address)
 				if slice.Labels[discoveryv1.LabelManagedBy] != sliceController {
 					e.StraySlice = slice.Name

@@ -112,6 +112,12 @@ func ServicesNode(ctx context.Context, client kubernetes.Interface) (map[string]
 	return services, nil
 }
 
+// SelectorMatches reports whether a label selector matches the labels. A nil or invalid selector matches nothing.
+func SelectorMatches(selector *metav1.LabelSelector, set map[string]string) bool {
+	parsed, err := metav1.LabelSelectorAsSelector(selector)
+	return err == nil && parsed.Matches(labels.Set(set))
+}
+
 // SelectsNamespace evaluates a selector for a namespace. With nil labels, as for a Namespace that manifests lack, only
 // its name is known.
 func SelectsNamespace(selector *metav1.LabelSelector, name string, known labels.Set) (selected, isKnown bool) {

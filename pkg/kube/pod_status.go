@@ -93,3 +93,8 @@ func RunningContainer(pod *corev1.Pod, name string) (id string) {
 	}
 	return status.ContainerID
 }
+
+// AllStatuses returns the status of every container of a pod, including its init and ephemeral containers.
+func AllStatuses(pod *corev1.Pod) []corev1.ContainerStatus {
+	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses, pod.Status.EphemeralContainerStatuses)
+}

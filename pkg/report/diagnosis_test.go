@@ -27,7 +27,7 @@ func TestLongestStage(t *testing.T) {
 		"Vault took 9 s to elect a leader": {OutageMS: 9200, Diagnosis: loads(9000, 9100), Phases: served(9100)},
 		"No pod became active for 9 s":     {OutageMS: 9100, Phases: served(9000)},
 		"Clients did not reach vault-1 for 29 s after it became active": {
-			OutageMS: 30000, Successor: "vault-1", Diagnosis: loads(900, 1000), Phases: Phases{Elected: MS(1000)},
+			OutageMS: 30000, Successor: "vault-1", Diagnosis: loads(900, 1000), Phases: Phases{Elected: new(1000.0)},
 		},
 		"No other pod took over":                   {OutageMS: 30000},
 		"The fault and the recovery lasted 40 s (": {OutageMS: 1000, Diagnosis: loads(900, 1000), Phases: served(1000)},

@@ -115,7 +115,7 @@ type Risk struct {
 func (r *Report) Risks() (risks []Risk, others []string) {
 	e := explain(r)
 	for _, f := range e.Risks() {
-		risks = append(risks, Risk{f.consequence, f.Checks, f.denies(), f.Headline(), f.evidence(), f.Mend})
+		risks = append(risks, Risk{f.consequence, f.Checks, f.denies(), f.Headline(), f.evidence(), f.Fix})
 	}
 	return risks, textsOf(slices.Concat(e.First, e.Others), func(reason reasonText) string { return reason.Head })
 }

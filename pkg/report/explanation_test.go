@@ -68,7 +68,7 @@ func TestOutagesWithoutABudget(t *testing.T) {
 func chartRun() *Report {
 	r := plaintextRun()
 	add := func(id, area string, rank int) {
-		advice := &Advice{Problem: "problem of " + id, Mend: "Fix " + id + ".", Rank: rank}
+		advice := &Advice{Problem: "problem of " + id, Fix: "Fix " + id + ".", Rank: rank}
 		r.Checks = append(r.Checks, Check{ID: id, Area: area, Level: Must, Status: Failed, Reason: "seen by " + id, Advice: advice})
 	}
 	add("ISO-08", "isolation", 3)

@@ -14,7 +14,7 @@ func failoverAfter(check string, delay, outage float64, recovery time.Duration) 
 	return Fault{
 		ID: check + "#1", Check: check, InjectedAt: sampleStart, RecoveredAt: sampleStart.Add(recovery), BudgetMS: 1000,
 		OutageMS: outage, Outages: &[]Interval{{later(sampleStart, &delay), later(sampleStart, &end)}},
-		ElectionMS: new(end - 300), LoadingMS: MS(100), Phases: Phases{Elected: new(end - 200), FirstWrite: new(end + 400)},
+		ElectionMS: new(end - 300), LoadingMS: new(100.0), Phases: Phases{Elected: new(end - 200), FirstWrite: new(end + 400)},
 		Diagnosis: &Diagnosis{Loads: []Loading{{FromMS: end - 300, ToMS: end - 200, Complete: true}}},
 	}
 }

@@ -11,17 +11,17 @@ import (
 
 // finding is one cause of failures or warnings, as shown to the operator: a headline followed by details.
 type finding struct {
-	Checks                      []string // ids
-	Blocks                      []string // ids of the checks that it blocks
-	Cause                       string   // set if Checks are blocked by a check that did not fail in this run
-	Category                    Category
-	Level                       string
-	Problem, Cost, Mend, Change string
-	Observed                    []string
-	Accepted                    string // owner, last day and reason of the acceptance
-	NotAccepted                 string // why the check's acceptances do not apply
-	Tone                        string
-	Warning                     bool // no check failed because of it
+	Checks                     []string // ids
+	Blocks                     []string // ids of the checks that it blocks
+	Cause                      string   // set if Checks are blocked by a check that did not fail in this run
+	Category                   Category
+	Level                      string
+	Problem, Cost, Fix, Change string
+	Observed                   []string
+	Accepted                   string // owner, last day and reason of the acceptance
+	NotAccepted                string // why the check's acceptances do not apply
+	Tone                       string
+	Warning                    bool // no check failed because of it
 
 	consequence Consequence
 	id          string   // of the check whose remediation the finding shows
@@ -156,7 +156,7 @@ func newFinding(c Check, advice *Advice, cause string, observed []string) findin
 		consequence: consequenceOf(c, advice), id: c.ID,
 	}
 	if advice != nil {
-		f.Problem, f.Cost, f.Mend, f.Change = advice.Problem, advice.Cost, advice.Mend, advice.Change
+		f.Problem, f.Cost, f.Fix, f.Change = advice.Problem, advice.Cost, advice.Fix, advice.Change
 	}
 	if f.Problem == "" {
 		f.Problem, f.quotes = first(observed[0]), true
@@ -182,7 +182,7 @@ func (f finding) repeats(earlier finding) bool {
 	switch {
 	case f.Accepted != earlier.Accepted:
 		return false
-	case f.id == earlier.id && !f.quotes && f.Problem == earlier.Problem && f.Mend == earlier.Mend:
+	case f.id == earlier.id && !f.quotes && f.Problem == earlier.Problem && f.Fix == earlier.Fix:
 		return true
 	case f.id != earlier.id && slices.Equal(f.Observed, earlier.Observed):
 		return true

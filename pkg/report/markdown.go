@@ -80,8 +80,8 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 		for _, observed := range f.evidence() {
 			fmt.Fprintf(b, "  - Observed: %s\n", EscapeMarkdown(observed))
 		}
-		if f.Mend != "" {
-			fmt.Fprintf(b, "  - Fix: %s\n", EscapeMarkdown(f.Mend))
+		if f.Fix != "" {
+			fmt.Fprintf(b, "  - Fix: %s\n", EscapeMarkdown(f.Fix))
 		}
 	}
 	promises := textsOf(e.Promises, func(p promiseView) string { return p.Mark() + " " + p.Name + " " + p.Text })

@@ -244,18 +244,16 @@ type Check struct {
 type Advice struct {
 	// Problem is the headline of the finding.
 	Problem string `json:"problem"`
-	// Cost is the impact of the problem, and Mend stores the value of [Advice.Fix].
+	// Cost is the impact of the problem.
 	Cost string `json:"cost"`
-	Mend string `json:"mend"`
+	// Fix describes how to fix the problem.
+	Fix string `json:"mend"`
 	// Change contains the manifest lines, configuration or commands of the fix. It is optional.
 	Change string `json:"change,omitempty"`
 	// Rank is the risk: 1 if keys or data can be lost or disclosed, 2 if an outage is possible, 3 if a safeguard is
 	// missing. Findings with any other value come after those; see [Consequence].
 	Rank int `json:"rank"`
 }
-
-// Fix describes how to fix the problem.
-func (a Advice) Fix() string { return a.Mend }
 
 // Fault describes one injected fault and its effect.
 type Fault struct {
@@ -364,6 +362,3 @@ func (c Check) Outcome() string {
 	}
 	return string(c.Status)
 }
-
-// MS returns a pointer to ms, for filling Phases.
-func MS(ms float64) *float64 { return new(ms) }

@@ -27,15 +27,15 @@ func sampleFaults() []sampleFault {
 	script := []sampleFault{
 		{fault: Fault{ID: "RES-01#1", Check: "RES-01", Kind: "pod-delete", Target: "vault-0 (active)", BudgetMS: 1500, OutageMS: 940,
 			Witness: "pod vault-0 has another uid: 5f0c… before, b71e… after",
-			Phases:  Phases{MS(210), MS(880), MS(1010), MS(1090), MS(1150), MS(6420)}},
+			Phases:  Phases{new(210.0), new(880.0), new(1010.0), new(1090.0), new(1150.0), new(6420.0)}},
 			after: 95 * time.Second, victim: 0, successor: 1, heals: 7 * time.Second, restarts: true},
 		{fault: Fault{ID: "RES-02#1", Check: "RES-02", Kind: "process-kill", Target: "vault-1 (active), SIGKILL", BudgetMS: 3000, OutageMS: 2310,
 			Witness: "container vault of vault-1 ended with exit code 137, restart count went from 0 to 1",
-			Phases:  Phases{MS(20), MS(2040), MS(2190), MS(2260), MS(2330), MS(3120)}},
+			Phases:  Phases{new(20.0), new(2040.0), new(2190.0), new(2260.0), new(2330.0), new(3120.0)}},
 			after: 240 * time.Second, victim: 1, successor: 2, heals: 4 * time.Second, restarts: true},
 		{fault: Fault{ID: "RES-05#1", Check: "RES-05", Kind: "zone-partition", Target: "zone-c (vault-2, active)", BudgetMS: 8000, OutageMS: 11240,
 			Witness: "12 of 12 connections from vault-2 to 8201 of vault-0 and vault-1 timed out, and 12 of 12 back",
-			Phases:  Phases{MS(30), MS(4110), MS(10870), MS(11010), MS(11270), nil}},
+			Phases:  Phases{new(30.0), new(4110.0), new(10870.0), new(11010.0), new(11270.0), nil}},
 			after: 400 * time.Second, victim: 2, successor: 0, heals: 30 * time.Second},
 	}
 	for i := range script {

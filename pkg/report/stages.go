@@ -53,7 +53,7 @@ func (f Fault) periods() (all []period) {
 			until(StageRouting, &f.OutageMS)
 		}
 	}
-	until(StageRecovery, new(max(f.sinceInjection(cmp.Or(f.RecoveredAt, d.End)), *cmp.Or(f.Phases.Unsealed, MS(0)))))
+	until(StageRecovery, new(max(f.sinceInjection(cmp.Or(f.RecoveredAt, d.End)), *cmp.Or(f.Phases.Unsealed, new(0.0)))))
 	return all
 }
 

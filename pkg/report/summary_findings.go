@@ -109,8 +109,8 @@ func (f finding) write(s *screen, d detail) {
 			s.line(6, "    Observed: %s", observed)
 		}
 	}
-	if d > headlineOnly && f.Mend != "" && f.Accepted == "" {
-		s.line(6, "    Fix: %s", sentence(f.Mend))
+	if d > headlineOnly && f.Fix != "" && f.Accepted == "" {
+		s.line(6, "    Fix: %s", sentence(f.Fix))
 	}
 }
 

@@ -18,7 +18,7 @@ func warning(id string, warnings ...Warning) Check {
 }
 
 func adviceFor(problem string, rank int) *Advice {
-	return &Advice{Problem: problem, Mend: "Correct " + problem + ".", Rank: rank}
+	return &Advice{Problem: problem, Fix: "Correct " + problem + ".", Rank: rank}
 }
 
 func judgedRun(checks ...Check) *Report {
@@ -76,7 +76,7 @@ func TestLengthLimitDropsOnlyDetails(t *testing.T) {
 	g := gomega.NewWithT(t)
 	var checks []Check
 	for i := range 20 {
-		advice := &Advice{Problem: fmt.Sprint("Problem ", i), Mend: strings.Repeat("Change a setting. ", 8) + end, Rank: rankSafeguard}
+		advice := &Advice{Problem: fmt.Sprint("Problem ", i), Fix: strings.Repeat("Change a setting. ", 8) + end, Rank: rankSafeguard}
 		checks = append(checks, failing(fmt.Sprintf("ISO-%02d", i), Must, strings.Repeat("evidence ", 30+i), advice))
 	}
 	r := judgedRun(append(checks, warning("OPS-36", Warning{Text: "none", Advice: adviceFor("the backup", rankData)}))...)

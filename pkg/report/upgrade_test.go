@@ -14,7 +14,7 @@ import (
 func upgradeReport(acceptedCauses ...string) *Report {
 	r := &Report{
 		RunID: "upgrade-gate-1", Started: time.Now(), Ended: time.Now(), Target: Target{Cluster: "staging", Namespace: "vault"},
-		Upgrade: &Upgrade{From: "1.21.4", To: "2.0.1", OutageMS: MS(2700), NotChecked: []string{"your clients"}},
+		Upgrade: &Upgrade{From: "1.21.4", To: "2.0.1", OutageMS: new(2700.0), NotChecked: []string{"your clients"}},
 		Checks: []Check{
 			{ID: "configuration", Level: Must, Status: Passed},
 			{ID: "default-changed", Level: Should, Status: Failed, Reason: "a default changed"},

@@ -151,7 +151,7 @@ func (r *Report) upgradeFindings() (breaks, accepted, warnings []upgradeFinding)
 		}
 		for _, cause := range c.ownFindings() {
 			advice := cmp.Or(cause.Advice, c.Advice, &Advice{Problem: "Failed: " + c.Assertion})
-			f := upgradeFinding{ID: c.ID, Problem: Capitalized(advice.Problem), Fix: Capitalized(advice.Fix()), Source: c.Source}
+			f := upgradeFinding{ID: c.ID, Problem: Capitalized(advice.Problem), Fix: Capitalized(advice.Fix), Source: c.Source}
 			f.Observed, f.confirms, f.consequence = cause.Observed, cause.Confirms, consequenceOf(c, advice)
 			if len(f.Observed) == 0 {
 				f.Observed = []string{reasonOf(c)}
@@ -177,7 +177,7 @@ func warningsOf(c Check) (all []upgradeFinding) {
 	for _, w := range c.TypedWarnings() {
 		f := upgradeFinding{ID: c.ID, Problem: "Check whether this affects your clients", Observed: []string{w.Text}, consequence: OtherConsequence}
 		if w.Advice != nil {
-			f.Problem, f.Fix = Capitalized(cmp.Or(w.Advice.Problem, f.Problem)), Capitalized(w.Advice.Fix())
+			f.Problem, f.Fix = Capitalized(cmp.Or(w.Advice.Problem, f.Problem)), Capitalized(w.Advice.Fix)
 			f.consequence = consequenceOf(c, w.Advice)
 		}
 		if !w.NotTested {

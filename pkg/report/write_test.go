@@ -93,7 +93,7 @@ func TestOrderIsStable(t *testing.T) {
 func TestNumbersThatJSONCannotHold(t *testing.T) {
 	r := &Report{
 		Checks: []Check{{ID: "RES-01", Seconds: math.NaN(), Measurements: map[string]float64{"outage_ms": math.Inf(1), "writes_total": 3}}},
-		Faults: []Fault{{ID: "RES-01#1", OutageMS: math.NaN(), Phases: Phases{Elected: new(math.Inf(1)), Routed: MS(5)}}},
+		Faults: []Fault{{ID: "RES-01#1", OutageMS: math.NaN(), Phases: Phases{Elected: new(math.Inf(1)), Routed: new(5.0)}}},
 	}
 	got, err := Load(written(t, r, nil))
 	if err != nil {

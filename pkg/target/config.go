@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,6 +16,15 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
+
+// ReadStatefulSet returns Vault's StatefulSet from the API server.
+func (t *Target) ReadStatefulSet(ctx context.Context) (*appsv1.StatefulSet, error) {
+	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)
+	}
+	return set, nil
+}
 
 // Template returns the pod template of Vault's StatefulSet or Deployment.
 func (t *Target) Template(ctx context.Context) (corev1.PodTemplateSpec, error) {
@@ -28,9 +38,9 @@ func (t *Target) Template(ctx context.Context) (corev1.PodTemplateSpec, error) {
 		}
 		return deployment.Spec.Template, nil
 	}
-	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
+	set, err := t.ReadStatefulSet(ctx)
 	if err != nil {
-		return corev1.PodTemplateSpec{}, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)
+		return corev1.PodTemplateSpec{}, err
 	}
 	return set.Spec.Template, nil
 }

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // createToken is the fix for every problem with a token file.
@@ -108,7 +108,7 @@ func (t *Target) verifyToken(ctx context.Context) {
 	defer done()
 	client.SetToken(string(t.admin))
 	_, err = client.Auth().Token().LookupSelfWithContext(ctx)
-	if HasStatus(err, http.StatusForbidden) {
+	if vaultclient.Forbidden(err) {
 		const problem = "is rejected by Vault (HTTP 403 from auth/token/lookup-self): " +
 			"check that it has not expired and belongs to this Vault"
 		source := t.seen.facts[adminToken]

@@ -6,19 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // Endpoint is an address to which a Service routes clients.
-type Endpoint struct {
-	Service, Address string
-	// Pod is the Vault pod with this address. Its name is empty if there is none.
-	Pod corev1.Pod
-	// StraySlice is the EndpointSlice that lists the address, unless it follows the Service's selector.
-	StraySlice string
-}
+type Endpoint = kube.Endpoint
 
 // ActiveEndpoints returns the ready endpoints of the active Service, sorted by address. The pod of each endpoint is
 // found by its address, because an outdated EndpointSlice may name a pod whose address has changed.
@@ -40,11 +32,7 @@ func (t *Target) Endpoints(ctx context.Context, service string) ([]Endpoint, err
 	if err != nil {
 		return nil, err
 	}
-	var endpoints []Endpoint
-	for _, e := range kube.ReadyEndpoints(listed, pods) {
-		endpoints = append(endpoints, Endpoint{Service: service, Address: e.Address, Pod: e.Pod, StraySlice: e.StraySlice})
-	}
-	return endpoints, nil
+	return kube.ReadyEndpoints(listed, pods), nil
 }
 
 // ActiveServices returns the Services that must route only to the active pod: those that select the active label, the

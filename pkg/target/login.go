@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // The environment variables of a [Login].
@@ -181,5 +182,5 @@ func requestToken(ctx context.Context, to reach, mount, role, jwt string) (*api.
 
 // isRejected reports whether a retry would get the same response.
 func isRejected(err error) bool {
-	return HasStatus(err, http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed)
+	return vaultclient.HasStatus(err, http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed)
 }

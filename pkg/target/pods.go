@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -247,3 +248,15 @@ func (t *Target) statusClient(pod *corev1.Pod) (*api.Client, func(), error) {
 }
 
 func newStatusClients() *statusClients { return &statusClients{byPod: map[string]statusClient{}} }
+
+// Exec runs a program in the Vault container of a pod, and copies its output to stdout. stdin may be nil.
+func (t *Target) Exec(ctx context.Context, pod string, stdin io.Reader, stdout io.Writer, args ...string) error {
+	command := kube.Command{Namespace: t.Namespace, Pod: pod, Container: t.Container, Args: args, Stdin: stdin}
+	return command.Run(ctx, t.Config, t.Client, stdout)
+}
+
+// ExecOutput is like [Target.Exec], but returns the output. Output over 64 MiB is an error.
+func (t *Target) ExecOutput(ctx context.Context, pod string, args ...string) (string, error) {
+	command := kube.Command{Namespace: t.Namespace, Pod: pod, Container: t.Container, Args: args}
+	return command.Output(ctx, t.Config, t.Client)
+}

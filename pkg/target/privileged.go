@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 
 	"github.com/hashicorp/vault/api"
@@ -13,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // ErrNoPrivilege means that no available token has the permissions for a request.
@@ -98,7 +98,7 @@ func (t *Target) ReadPrivilegedOn(ctx context.Context, pod, path string) (*api.S
 		client.SetToken(string(token))
 		secret, err := client.Logical().ReadWithContext(ctx, path)
 		switch {
-		case HasStatus(err, http.StatusForbidden):
+		case vaultclient.Forbidden(err):
 			refused = append(refused, fmt.Errorf("the token %s was denied", name))
 		case err != nil:
 			return nil, fmt.Errorf("reading %s from pod %s: %w", path, pod, err)
@@ -127,13 +127,7 @@ func (t *Target) Log(ctx context.Context, pod, container string, previous bool) 
 //
 // Kubernetes also returns Forbidden when admission rejects a dry run, so check for that case first.
 func Denied(err error) bool {
-	return HasStatus(err, http.StatusForbidden) || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) ||
+	return vaultclient.Forbidden(err) || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) ||
 		errors.Is(err, ErrNoPrivilege) || errors.Is(err, ErrNoCustody) || errors.Is(err, ErrReadOnly) ||
 		errors.Is(err, custody.ErrDenied) || errors.Is(err, custody.ErrNotFound)
-}
-
-// HasStatus reports whether err is a response of Vault with one of the HTTP status codes.
-func HasStatus(err error, codes ...int) bool {
-	var response *api.ResponseError
-	return errors.As(err, &response) && slices.Contains(codes, response.StatusCode)
 }

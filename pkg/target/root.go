@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // HandoverTokenSecret is the suffix of the secret that holds the sidecar's own token. Its policy allows starting a
@@ -77,7 +77,7 @@ func (to reach) use(ctx context.Context, token []byte, do func(context.Context, 
 func withUserToken(ctx context.Context, to reach, token []byte, do func(context.Context, *api.Client) error) error {
 	return to.use(ctx, token, func(ctx context.Context, client *api.Client) error {
 		err := do(ctx, client)
-		if HasStatus(err, http.StatusForbidden) {
+		if vaultclient.Forbidden(err) {
 			return fmt.Errorf("%w: the token %s was denied: %w", ErrNoPrivilege, userToken, err)
 		}
 		return err

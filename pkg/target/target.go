@@ -48,9 +48,6 @@ const (
 	// ActiveLabel is set by Vault's Kubernetes service registration. Target.ActiveLabel is the label of a specific
 	// target.
 	ActiveLabel = "vault-active"
-	// ManagedBy and ManagedByValue label every object that vaultproof creates.
-	ManagedBy      = "app.kubernetes.io/managed-by"
-	ManagedByValue = "vaultproof"
 	// RunLabel labels every object that a run creates with the run ID.
 	RunLabel = "vaultproof.dev/run"
 	// SandboxLabel marks a namespace that runs untrusted manifests. Discovery takes no key store and no address to dial

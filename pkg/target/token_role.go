@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -48,7 +47,7 @@ func MakeToken(ctx context.Context, c *api.Client, name, policy, ttl string) (*a
 	}
 	role := usual
 	err = usual.remove(ctx, c, policy)
-	if owned.IsKept(err) || HasStatus(err, http.StatusForbidden) {
+	if owned.IsKept(err) || vaultclient.Forbidden(err) {
 		role, err = alternative, alternative.remove(ctx, c, policy)
 	}
 	if err != nil {
@@ -128,7 +127,7 @@ func (r tokenRole) remove(ctx context.Context, c *api.Client, rules string) erro
 	if kept, ok := errors.AsType[*owned.Kept](err); ok {
 		kept.Command = "vault delete " + shell.Quote(role.Path) + " && vault delete " + shell.Quote(policy.Path)
 	}
-	if HasStatus(err, http.StatusForbidden) {
+	if vaultclient.Forbidden(err) {
 		return fmt.Errorf("%w: %w", errUnreadable, err)
 	}
 	if err != nil {

@@ -163,7 +163,7 @@ func (k *KeyHolder) unseal(ctx context.Context, pod *corev1.Pod) error {
 func submitKeys(ctx context.Context, client *api.Client, keys [][]byte) error {
 	status, err := vaultclient.Unseal(ctx, client.Sys(), keys)
 	switch {
-	case HasStatus(err, http.StatusBadRequest):
+	case vaultclient.HasStatus(err, http.StatusBadRequest):
 		return fmt.Errorf("%w (HTTP 400 from sys/unseal)", ErrKeysRejected)
 	case err != nil:
 		return fmt.Errorf("submitting an unseal key: %w", err)

@@ -14,7 +14,7 @@ func TestSpread(t *testing.T) {
 		r := outage(time.Duration(i) * 100 * time.Millisecond)
 		r.Phases = report.Phases{Elected: new(float64(i))}
 		if i > 18 { // only two trials reach this milestone
-			r.Phases.Unsealed = report.MS(7)
+			r.Phases.Unsealed = new(7.0)
 		}
 		results = append(results, r)
 	}

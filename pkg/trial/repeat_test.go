@@ -20,7 +20,7 @@ func outage(length time.Duration) Result {
 	return Result{
 		ID: "RES-02#1", Kind: "process-kill", Target: "vault-0",
 		Outage: probe.Window{Start: start, End: start.Add(length), Failed: 7, FirstError: "write: connection refused"},
-		Phases: report.Phases{Elected: report.MS(1800)},
+		Phases: report.Phases{Elected: new(1800.0)},
 	}
 }
 
@@ -115,7 +115,7 @@ func TestBuiltInMedianDecidesOnlyBeyondNoise(t *testing.T) {
 
 func TestMilestonesOfAResult(t *testing.T) {
 	at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	res := Result{At: at, Phases: report.Phases{Elected: report.MS(1800)}}
+	res := Result{At: at, Phases: report.Phases{Elected: new(1800.0)}}
 	if got := res.Elected(); !got.Equal(at.Add(1800 * time.Millisecond)) {
 		t.Errorf("elected at %v", got)
 	}

@@ -13,7 +13,7 @@ import (
 // RoutingLost is the cause of labels or endpoints that do not follow the leader.
 var RoutingLost = conformance.Cause{
 	ID: judge.RoutingLost.Cause, Risk: conformance.RiskOutage,
-	Problem: judge.RoutingLost.Advice.Problem, Fix: judge.RoutingLost.Advice.Fix(),
+	Problem: judge.RoutingLost.Advice.Problem, Fix: judge.RoutingLost.Advice.Fix,
 }
 
 // RoutingConverged waits until the Service follows the leader, and returns the violations of the routing promise so far.

@@ -33,7 +33,7 @@ func TestASlowRecoveryIsExplained(t *testing.T) {
 	consul := target.Traits{Product: target.ProductVault, Storage: "consul", HAStorage: "consul"}
 	slow := func(traits target.Traits, routed float64) []Result {
 		res := outage(12 * time.Second)
-		res.Vault, res.Phases = traits, report.Phases{Elected: report.MS(9000), Routed: new(routed)}
+		res.Vault, res.Phases = traits, report.Phases{Elected: new(9000.0), Routed: new(routed)}
 		return []Result{res}
 	}
 	never := slow(chart, 0)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
@@ -145,7 +145,7 @@ func lookupSelf(ctx context.Context, client *api.Client, token []byte) (map[stri
 	defer client.ClearToken()
 	secret, err := client.Auth().Token().LookupSelfWithContext(ctx)
 	switch {
-	case target.HasStatus(err, http.StatusForbidden):
+	case vaultclient.Forbidden(err):
 		return nil, errTokenRefused
 	case err != nil:
 		return nil, fmt.Errorf("requesting auth/token/lookup-self: %w", err)

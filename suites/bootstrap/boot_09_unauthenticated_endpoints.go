@@ -17,6 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
@@ -322,7 +323,7 @@ func readAsProvisioner(ctx context.Context, t *target.Target, path string) (*api
 	defer clear(token)
 	client.SetToken(strings.TrimSpace(string(token)))
 	secret, err := client.Logical().ReadWithContext(ctx, path)
-	if target.HasStatus(err, http.StatusForbidden) {
+	if vaultclient.Forbidden(err) {
 		return nil, fmt.Errorf("%w: the provisioner token is rejected", target.ErrNoPrivilege)
 	}
 	return secret, err

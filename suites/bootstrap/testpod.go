@@ -139,7 +139,7 @@ func (tw *testPod) create(ctx context.Context, configs []corev1.ConfigMap) error
 		return err
 	}
 	for _, config := range configs {
-		config.Labels = map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: tw.pod.Labels[target.RunLabel]}
+		config.Labels = map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: tw.pod.Labels[target.RunLabel]}
 		config.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: made.Name, UID: made.UID}}
 		if _, err := core.ConfigMaps(tw.target.Namespace).Create(ctx, &config, metav1.CreateOptions{}); err != nil {
 			return fmt.Errorf("creating ConfigMap %s/%s for the test pod: %w", tw.target.Namespace, config.Name, err)

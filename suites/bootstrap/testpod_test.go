@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 )
@@ -73,7 +74,7 @@ func TestTestPodMatchesNoSelector(t *testing.T) {
 	if err := testpod.Unselected(tw.target, tw.pod.Labels, services); err != nil {
 		t.Error(err)
 	}
-	for name, value := range map[string]string{"app.kubernetes.io/name": "vault", "component": "server", target.RunLabel: "r1", target.ManagedBy: "vaultproof"} {
+	for name, value := range map[string]string{"app.kubernetes.io/name": "vault", "component": "server", target.RunLabel: "r1", kube.ManagedByLabel: "vaultproof"} {
 		if tw.pod.Labels[name] != value {
 			t.Errorf("label %s is %q, want %q", name, tw.pod.Labels[name], value)
 		}

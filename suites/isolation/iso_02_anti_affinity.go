@@ -135,7 +135,7 @@ func extraReplica(template corev1.PodTemplateSpec, pods []corev1.Pod, run, image
 	spec.Volumes = []corev1.Volume{{Name: absent,
 		ConfigMap: &corev1.ConfigMapVolumeSource{Name: "vaultproof-" + absent + "-" + run}}}
 	spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: absent, MountPath: "/" + absent}}
-	podLabels := labels.Merge(template.Labels, labels.Set{target.ManagedBy: target.ManagedByValue, target.RunLabel: run})
+	podLabels := labels.Merge(template.Labels, labels.Set{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: run})
 	return &corev1.Pod{Name: "vaultproof-twin-" + run, Labels: podLabels, Spec: spec}
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -27,9 +26,7 @@ func execPermission(t *target.Target) target.Permission {
 func run(ctx context.Context, t *target.Target, pod, script string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, execTimeout)
 	defer cancel()
-	out, err := kube.Command{
-		Namespace: t.Namespace, Pod: pod, Container: t.Container, Args: []string{"/bin/sh", "-c", script},
-	}.Output(ctx, t.Config, t.Client)
+	out, err := t.ExecOutput(ctx, pod, "/bin/sh", "-c", script)
 	if err != nil {
 		return "", fmt.Errorf("running a shell in the Vault container: %w", err)
 	}

@@ -136,7 +136,7 @@ func (s podSelectors) selectedBy(pod labels.Set) string {
 		}
 	}
 	for _, b := range s.budgets {
-		if selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil && selector.Matches(pod) {
+		if kube.SelectorMatches(b.Spec.Selector, pod) {
 			return "PodDisruptionBudget " + b.Name
 		}
 	}

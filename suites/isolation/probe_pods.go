@@ -288,7 +288,7 @@ func unreadyPodSpec(container, image string, args ...string) corev1.PodSpec {
 
 // marks returns labels that identify exactly one probe pod of this run.
 func (p *probeSet) marks(role string) map[string]string {
-	return map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: p.run, probePodLabel: p.check + "-" + role}
+	return map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: p.run, probePodLabel: p.check + "-" + role}
 }
 
 // allowEgress allows all egress from a probe pod. The policy selects only this pod and is garbage collected with it.

@@ -48,9 +48,9 @@ func admittedTemplate(ctx context.Context, t *target.Target, pods []corev1.Pod) 
 	}
 	revision := ""
 	if t.StatefulSet != "" {
-		set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
+		set, err := t.ReadStatefulSet(ctx)
 		if err != nil {
-			return template, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)
+			return template, err
 		}
 		revision = set.Status.UpdateRevision
 	}
@@ -72,9 +72,8 @@ func placementOf(t *target.Target, template corev1.PodTemplateSpec) placement {
 }
 
 func (p placement) selectsReplicas(selector *metav1.LabelSelector, matchKeys []string) bool {
-	s, err := metav1.LabelSelectorAsSelector(selector)
 	perPod := slices.Contains(matchKeys, appsv1.StatefulSetPodNameLabel) || slices.Contains(matchKeys, appsv1.PodIndexLabel)
-	return err == nil && s.Matches(labels.Set(p.Labels)) && !perPod
+	return kube.SelectorMatches(selector, p.Labels) && !perPod
 }
 
 // antiAffinityKeys returns the topology keys by which required anti-affinity separates the replicas. ineffective

@@ -15,10 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
@@ -148,7 +148,7 @@ func (f *logFollower) update(pod *corev1.Pod, deleted bool) (added []containerRu
 			f.started[run], added = true, append(added, run)
 		}
 	}
-	for _, c := range storedkeys.Statuses(pod) {
+	for _, c := range kube.AllStatuses(pod) {
 		if last := c.LastTerminationState.Terminated; last != nil {
 			add(c.Name, last.ContainerID, containerPrevious)
 		}

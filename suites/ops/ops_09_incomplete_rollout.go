@@ -7,7 +7,6 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -36,9 +35,9 @@ var _ = conformance.Assert(ops09, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 
 	r.By("reading the StatefulSet and the state of its pods")
-	set, err := r.Target.Client.AppsV1().StatefulSets(r.Target.Namespace).Get(ctx, r.Target.StatefulSet, metav1.GetOptions{})
+	set, err := r.Target.ReadStatefulSet(ctx)
 	if err != nil {
-		return r.ObservationError(fmt.Errorf("reading StatefulSet %s/%s: %w", r.Target.Namespace, r.Target.StatefulSet, err))
+		return r.ObservationError(err)
 	}
 	states, err := r.State(ctx)
 	g.Expect(states).NotTo(BeEmpty(), err)

@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/target/ingress"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/restart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
@@ -134,7 +135,7 @@ func advertisedAPIAddresses(ctx context.Context, r *conformance.Case) ([]place, 
 		// The certificate cannot be fetched from a node that is named after its host or is outside this StatefulSet.
 		return slices.DeleteFunc(advertised, func(p place) bool { return podAt(pods, p.id) == "" }), nil
 	}
-	if target.HasStatus(err, http.StatusNotFound) { // before Vault 1.10
+	if vaultclient.HasStatus(err, http.StatusNotFound) { // before Vault 1.10
 		r.NotTested("only the active pod's address was checked: this Vault does not have sys/ha-status")
 	} else {
 		r.Unchecked("the addresses of the standbys", err)

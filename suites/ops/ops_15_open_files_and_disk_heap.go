@@ -17,7 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
@@ -79,7 +79,7 @@ func readHeap(ctx context.Context, c *api.Client) (heapSample, error) {
 	if response != nil {
 		defer response.Body.Close()
 	}
-	if target.HasStatus(err, http.StatusBadRequest) {
+	if vaultclient.HasStatus(err, http.StatusBadRequest) {
 		return heapSample{}, errNoHeapMetrics
 	}
 	if err != nil {

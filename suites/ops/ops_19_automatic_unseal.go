@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
@@ -92,7 +93,7 @@ var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecC
 		conformance.Prepare(err)
 		defer done()
 		state, err := readBackends(ctx, client)
-		if reportsSealHealth(r.Traits) || !target.HasStatus(err, http.StatusBadRequest, http.StatusForbidden) {
+		if reportsSealHealth(r.Traits) || !vaultclient.HasStatus(err, http.StatusBadRequest, http.StatusForbidden) {
 			conformance.Prepare(err)
 		}
 		if state == nil {
@@ -234,7 +235,7 @@ type backends struct {
 // readBackends returns nil for a Vault that does not know the path.
 func readBackends(ctx context.Context, c *api.Client) (*backends, error) {
 	response, err := c.Logical().ReadRawWithContext(ctx, "sys/seal-backend-status")
-	if target.HasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) {
+	if vaultclient.HasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) {
 		return nil, nil
 	}
 	if err != nil {

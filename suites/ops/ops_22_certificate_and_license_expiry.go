@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -81,7 +82,7 @@ var _ = conformance.Assert(ops22, conformance.Conformance, func(ctx ginkgo.SpecC
 		chains, readErrors = append(chains, servedChain{p.Name, chain}), append(readErrors, err)
 	}
 	now := time.Now()
-	result := servedCertificates(chains, expiry.ParseCertificates(r.Target.CA), manualCertificates(ctx, r.Target, pods[0].Spec), now)
+	result := servedCertificates(chains, issuer.Certificates(r.Target.CA), manualCertificates(ctx, r.Target, pods[0].Spec), now)
 	r.By("reading the client certificates for the seal and the storage")
 	start, err := nextstart.ReadManifests(ctx, r.Target)
 	if err == nil {
@@ -167,7 +168,7 @@ func manualCertificates(ctx context.Context, t *target.Target, spec corev1.PodSp
 			continue
 		}
 		for _, content := range secret.Data {
-			manual = append(manual, expiry.ParseCertificates(content)...)
+			manual = append(manual, issuer.Certificates(content)...)
 		}
 	}
 	return manual

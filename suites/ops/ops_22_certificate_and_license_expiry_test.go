@@ -14,7 +14,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/expiry"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
@@ -70,7 +69,7 @@ func TestServedCertificatesWarnBeforeTheyFail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf, trusted := expiry.ParseCertificates(pair.Cert)[:1], expiry.ParseCertificates(append(retired.PEM(), ca.PEM()...))
+	leaf, trusted := issuer.Certificates(pair.Cert)[:1], issuer.Certificates(append(retired.PEM(), ca.PEM()...))
 	in := func(days int) assess.Result {
 		return servedCertificates([]servedChain{{"vault-0", leaf}, {"vault-1", leaf}}, trusted, nil, time.Now().AddDate(0, 0, days))
 	}

@@ -17,6 +17,7 @@ import (
 	certutil "k8s.io/client-go/util/cert"
 	"k8s.io/client-go/util/keyutil"
 
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
@@ -86,13 +87,14 @@ func evaluateAuthMount(m clients.Mount, cluster clients.Cluster, signer tokenSig
 	}
 	u, err := url.Parse(m.Host)
 	ca, _ := certutil.ParseCertsPEM([]byte(m.CA))
+	caExpires := issuer.LastExpiry([]byte(m.CA))
 	switch {
 	case err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http" || strings.ContainsAny(u.Host, "$(){}"):
 		return fmt.Sprintf("kubernetes_host %.100q is not a valid URL", m.Host), found
 	case cluster.IsService(u.Hostname()) && (u.Scheme != "https" || !slices.Contains(cluster.Ports, clients.Port(u))):
 		return fmt.Sprintf("kubernetes_host is %s, but that Service only serves HTTPS on port %s", u.Redacted(), strings.Join(cluster.Ports, ", ")), found
-	case u.Scheme == "https" && len(ca) > 0 && clients.Expiry(ca).Before(now):
-		return "kubernetes_ca_cert expired on " + clients.Expiry(ca).UTC().Format(time.DateOnly), found
+	case u.Scheme == "https" && !caExpires.IsZero() && caExpires.Before(now):
+		return "kubernetes_ca_cert expired on " + caExpires.UTC().Format(time.DateOnly), found
 	case m.Location < clients.External:
 		return "", found // the remaining settings may describe another cluster
 	case m.Location == clients.External:

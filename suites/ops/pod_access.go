@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -21,10 +20,7 @@ type command struct {
 
 // run executes the command and waits for it to exit.
 func (c command) run(ctx context.Context, t *target.Target, pod string) error {
-	return kube.Command{
-		Namespace: t.Namespace, Pod: pod, Container: t.Container,
-		Args: append([]string{"sh", "-c", c.script, "sh"}, c.args...), Stdin: c.stdin,
-	}.Run(ctx, t.Config, t.Client, c.stdout)
+	return t.Exec(ctx, pod, c.stdin, c.stdout, append([]string{"sh", "-c", c.script, "sh"}, c.args...)...)
 }
 
 // chainOf returns the certificate chain that a pod presents on its API port, leaf first.

@@ -12,13 +12,14 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestWhichClaimsMayBeDeleted(t *testing.T) {
 	made := map[string]string{provisioner: "pd.csi.storage.gke.io"}
-	ours := map[string]string{target.ManagedBy: target.ManagedByValue}
+	ours := map[string]string{kube.ManagedByLabel: kube.ManagedBy}
 	for name, c := range map[string]struct {
 		annotations, labels map[string]string
 		allowed             bool

@@ -19,7 +19,7 @@ func TestInconclusiveMatcherHidesNoFailure(t *testing.T) {
 	if err := evaluate(trial.Result{}); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "no seal status was recorded") {
 		t.Errorf("without an election: got %v, want a failure that also reports the missing seal status", err)
 	}
-	if err := evaluate(trial.Result{Phases: report.Phases{Elected: report.MS(800)}}); err == nil || conformance.IsFailure(err) {
+	if err := evaluate(trial.Result{Phases: report.Phases{Elected: new(800.0)}}); err == nil || conformance.IsFailure(err) {
 		t.Errorf("with an election: got %v, want inconclusive", err)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -148,8 +147,7 @@ func evictable(ctx context.Context, r *conformance.Case, pod *corev1.Pod, servin
 func disruptionsAllowed(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget, serving int) int {
 	allowed := serving
 	for _, b := range budgets {
-		selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
-		if err == nil && selector.Matches(labels.Set(pod.Labels)) {
+		if kube.SelectorMatches(b.Spec.Selector, pod.Labels) {
 			allowed = min(allowed, max(1, int(b.Status.DisruptionsAllowed)))
 		}
 	}

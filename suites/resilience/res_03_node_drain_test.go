@@ -13,7 +13,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
-	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -96,7 +95,7 @@ func TestDrainingAStandbyMustNotCauseAnElection(t *testing.T) {
 	if err := checkNoElection("vault-1", res); err != nil {
 		t.Error(err)
 	}
-	res.Phases.Elected = report.MS(1800)
+	res.Phases.Elected = new(1800.0)
 	err := checkNoElection("vault-1", res)
 	if err == nil || !strings.Contains(err.Error(), "draining standby vault-1 (node-drain of n2, RES-03#1) made the active pod vault-0 lose leadership: raft elected a leader again 1.8s later") {
 		t.Errorf("an election after the drain of a standby: %v", err)
@@ -117,7 +116,7 @@ func TestDrainsOfTheActivePodAreEvaluatedSeparately(t *testing.T) {
 	took := func(active bool, length time.Duration) trial.Result {
 		res := trial.Result{ID: "RES-03#1", Outage: probe.Window{Start: drained, End: drained.Add(length)}}
 		if active {
-			res.Phases.Elected = report.MS(800)
+			res.Phases.Elected = new(800.0)
 		}
 		return res
 	}

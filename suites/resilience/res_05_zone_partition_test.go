@@ -44,7 +44,7 @@ func TestNoneAcknowledged(t *testing.T) {
 	}
 	const service = probe.RouteService
 	res := trial.Result{
-		Active: "vault-0", At: elected.Add(-3 * time.Second), Phases: report.Phases{Elected: report.MS(3000)},
+		Active: "vault-0", At: elected.Add(-3 * time.Second), Phases: report.Phases{Elected: new(3000.0)},
 		Ending: elected.Add(5 * time.Second), End: elected.Add(30 * time.Second),
 	}
 	fine := []probe.Operation{

@@ -14,7 +14,6 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/onsi/gomega/types"
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -80,7 +79,7 @@ var _ = conformance.Assert(res08, conformance.Chaos, func(ctx ginkgo.SpecContext
 	if !conformance.IsFailure(err) || r.Traits.Deployment {
 		return err
 	}
-	set, readErr := r.Target.Client.AppsV1().StatefulSets(r.Target.Namespace).Get(ctx, r.Target.StatefulSet, metav1.GetOptions{})
+	set, readErr := r.Target.ReadStatefulSet(ctx)
 	if readErr != nil {
 		return err // the hint is optional
 	}

@@ -146,7 +146,7 @@ func keepEveryGuarantee(r *conformance.Case) types.GomegaMatcher {
 		if len(violations) > 0 {
 			cause := conformance.Cause{ID: report.OtherCause, Legacy: true}
 			if j.Advice != nil {
-				cause.Problem, cause.Fix = j.Advice.Problem, j.Advice.Fix()
+				cause.Problem, cause.Fix = j.Advice.Problem, j.Advice.Fix
 			}
 			return cause.Wrap("", errors.Join(violations...))
 		}

@@ -18,17 +18,17 @@ func TestBypassed(t *testing.T) {
 			Outage: probe.Window{Start: at, End: at.Add(outage), Failed: 3, FirstError: "timeout", CutShort: outage > stoppedFor},
 		}
 	}
-	untouched := result(report.MS(2500), 0)
+	untouched := result(new(2500.0), 0)
 	untouched.Outage = probe.Window{}
 	for name, c := range map[string]struct {
 		res  trial.Result
 		want string
 	}{
-		"bypassed":     {result(report.MS(2500), 5*time.Second), ""},
+		"bypassed":     {result(new(2500.0), 5*time.Second), ""},
 		"no outage":    {untouched, ""},
 		"never routed": {result(nil, 5*time.Second), "did not switch away from pod vault-0"},
-		"woken up":     {result(report.MS(16000), 5*time.Second), "did not switch away from pod vault-0"},
-		"clients hung": {result(report.MS(2500), 16*time.Second), "operations failed until 12:00:16.000"},
+		"woken up":     {result(new(16000.0), 5*time.Second), "did not switch away from pod vault-0"},
+		"clients hung": {result(new(2500.0), 16*time.Second), "operations failed until 12:00:16.000"},
 	} {
 		err := mismatch(c.res, bypassFrozenPod())
 		testutil.WantError(t, name, err, c.want)

@@ -14,7 +14,7 @@ import (
 
 var fullDisk = trial.Result{
 	Active: "vault-0", At: time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC), Undone: time.Date(2026, 5, 1, 12, 0, 30, 0, time.UTC),
-	Phases: report.Phases{Elected: report.MS(5000)},
+	Phases: report.Phases{Elected: new(5000.0)},
 }
 
 func TestFailedClosed(t *testing.T) {

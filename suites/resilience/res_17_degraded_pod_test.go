@@ -25,7 +25,7 @@ func degradedFor(outage time.Duration, elected *float64) trial.Result {
 
 func TestADegradedPodThatStaysActiveFailsOnlyWithABudget(t *testing.T) {
 	g, budget := NewWithT(t), res17.Budget.P95
-	replaced, stayed := degradedFor(6*time.Second, report.MS(5000)), degradedFor(15*time.Second, nil)
+	replaced, stayed := degradedFor(6*time.Second, new(5000.0)), degradedFor(15*time.Second, nil)
 	g.Expect(evaluateDegraded(&conformance.Case{Budget: budget}, replaced)).To(Succeed())
 	g.Expect(evaluateDegraded(&conformance.Case{Budget: budget}, stayed)).To(Satisfy(conformance.IsFailure))
 	g.Expect(evaluateDegraded(&conformance.Case{}, stayed)).To(Succeed())
@@ -35,8 +35,8 @@ func TestWhichOutagesGetAWarning(t *testing.T) {
 	g := NewWithT(t)
 	g.Expect(outageWithoutFailover(degradedFor(15*time.Second, nil))).To(BeTrue())
 	g.Expect(outageWithoutFailover(degradedFor(4*time.Second, nil))).To(BeTrue(), "packet loss")
-	g.Expect(outageWithoutFailover(degradedFor(4*time.Second, report.MS(16000)))).To(BeTrue(), "replaced after the undo")
-	g.Expect(outageWithoutFailover(degradedFor(4*time.Second, report.MS(3000)))).To(BeFalse())
+	g.Expect(outageWithoutFailover(degradedFor(4*time.Second, new(16000.0)))).To(BeTrue(), "replaced after the undo")
+	g.Expect(outageWithoutFailover(degradedFor(4*time.Second, new(3000.0)))).To(BeFalse())
 	g.Expect(outageWithoutFailover(degradedFor(0, nil))).To(BeFalse())
 }
 

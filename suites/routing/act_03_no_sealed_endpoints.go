@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
@@ -90,7 +91,7 @@ func checkServices(ctx context.Context, r *conformance.Case) (failure, hidden er
 	published = r.Proven(published)
 	ports, hidden := leadToAPIPort(ctx, r, services, template.Spec)
 	failure = errors.Join(published, ports, activeServiceSelects(r.Target, services, template.Labels))
-	if errors.Is(sealed, readiness.ErrUnclear) {
+	if errors.Is(sealed, podspec.ErrUnclearProbe) {
 		sealed = r.ObservationError(sealed)
 	}
 	failure = r.Proven(errors.Join(failure, sealed))
@@ -157,11 +158,11 @@ func uiServices(services []corev1.Service, names []string) []string {
 }
 
 // excludeSealedPods returns an error if a sealed pod counts as Ready and a client Service would route to it, or
-// readiness.ErrUnclear if that cannot be determined. Vault removes the active label from a sealed pod, so a Service
+// podspec.ErrUnclearProbe if that cannot be determined. Vault removes the active label from a sealed pod, so a Service
 // that selects on the label is safe.
 func excludeSealedPods(spec corev1.PodSpec, t *target.Target, active string, safely safeFix) OmegaMatcher {
 	return conformance.Matcher(func(services []corev1.Service) error {
-		why, err := readiness.OfSealed(spec, t.Container, t.SidecarContainer)
+		why, err := podspec.ReadyWhileSealed(spec, t.Container, t.SidecarContainer)
 		if why == "" && err == nil {
 			return nil
 		}

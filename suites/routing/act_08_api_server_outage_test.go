@@ -30,15 +30,15 @@ func TestActivated(t *testing.T) {
 		elected *float64
 		want    string
 	}{
-		"in time":           {report.MS(2500), ""},
+		"in time":           {new(2500.0), ""},
 		"never":             {nil, "no pod became active after"},
-		"too late":          {report.MS(9000), "a pod became active 9s after"},
-		"once the API came": {report.MS(46000), "for 46s after ACT-05#1 (crash-loop of vault-0), until the API server was reachable again"},
+		"too late":          {new(9000.0), "a pod became active 9s after"},
+		"once the API came": {new(46000.0), "for 46s after ACT-05#1 (crash-loop of vault-0), until the API server was reachable again"},
 	} {
 		err := mismatch(t, outage(c.elected, nil), activateStandby(restored, 5*time.Second))
 		testutil.WantError(t, name, err, c.want)
 	}
-	if err := mismatch(t, outage(report.MS(1), nil), activateStandby(restored, 0)); err == nil {
+	if err := mismatch(t, outage(new(1.0), nil), activateStandby(restored, 0)); err == nil {
 		t.Error("without a budget everything passes")
 	}
 }
@@ -49,10 +49,10 @@ func TestConverged(t *testing.T) {
 		labeled *float64
 		want    string
 	}{
-		"in time":    {report.MS(60000), ""},
+		"in time":    {new(60000.0), ""},
 		"never":      {nil, "was still not on only the new active pod"},
-		"too late":   {report.MS(85000), "40s after the API server was reachable again"},
-		"at the end": {report.MS(80000), ""},
+		"too late":   {new(85000.0), "40s after the API server was reachable again"},
+		"at the end": {new(80000.0), ""},
 	} {
 		err := mismatch(t, outage(nil, c.labeled), correctLabels(restored))
 		testutil.WantError(t, name, err, c.want)

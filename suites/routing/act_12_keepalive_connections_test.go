@@ -10,7 +10,7 @@ import (
 )
 
 func TestStaleConnections(t *testing.T) {
-	off := report.Fault{ID: "ACT-06#1", Kind: "node-power-off", InjectedAt: sec(0), EndingAt: sec(60), Phases: report.Phases{Routed: report.MS(3000)}}
+	off := report.Fault{ID: "ACT-06#1", Kind: "node-power-off", InjectedAt: sec(0), EndingAt: sec(60), Phases: report.Phases{Routed: new(3000.0)}}
 	hung := answer("", 0.5, 2.5, history.Unknown)
 	for name, c := range map[string]struct {
 		ops  []history.Op
@@ -32,7 +32,7 @@ func TestStaleConnections(t *testing.T) {
 
 // Without a hung operation there is no evidence, and the check must not pass.
 func TestStaleConnectionsRequireAHungOperation(t *testing.T) {
-	off := report.Fault{Kind: "node-power-off", InjectedAt: sec(0), EndingAt: sec(60), Phases: report.Phases{Routed: report.MS(3000)}}
+	off := report.Fault{Kind: "node-power-off", InjectedAt: sec(0), EndingAt: sec(60), Phases: report.Phases{Routed: new(3000.0)}}
 	kill := off
 	kill.Kind = "process-kill"
 	lost := off
@@ -54,7 +54,7 @@ func TestStaleConnectionsRequireAHungOperation(t *testing.T) {
 
 func TestOtherWritesProveAStaleConnectionButDoNotLengthenIt(t *testing.T) {
 	off := report.Fault{Kind: "node-power-off", InjectedAt: sec(0), EndingAt: sec(60)}
-	off.Phases.Routed = report.MS(3000)
+	off.Phases.Routed = new(3000.0)
 	encrypt := answer("", 20, 22, history.Unknown)
 	encrypt.Kind = history.Encrypt
 	s, ok := staleConnectionsOf(off, []history.Op{answer("", 2, 4, history.Fail), encrypt})

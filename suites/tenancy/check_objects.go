@@ -23,7 +23,7 @@ const delegator = "system:auth-delegator"
 
 // runLabels returns the labels for the objects that a run creates in the tenant cluster.
 func runLabels(run string) map[string]string {
-	return map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: run}
+	return map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: run}
 }
 
 // testObjects creates objects in the tenant cluster that are deleted when the check ends.

@@ -38,7 +38,7 @@ func claim(ctx context.Context, r *conformance.Case, c *tenancy.Cluster) error {
 // sweepCluster removes from the tenant cluster the bindings and accounts that checks of an
 // earlier run left.
 func sweepCluster(ctx context.Context, client kubernetes.Interface) error {
-	left := metav1.ListOptions{LabelSelector: target.ManagedBy + "=" + target.ManagedByValue + "," + target.RunLabel}
+	left := metav1.ListOptions{LabelSelector: kube.ManagedByLabel + "=" + kube.ManagedBy + "," + target.RunLabel}
 	bindings, err := client.RbacV1().ClusterRoleBindings().List(ctx, left)
 	if err != nil {
 		return fmt.Errorf("listing the bindings of earlier runs in the tenant cluster: %w", err)

@@ -12,11 +12,10 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // own are the labels of our tenants' objects, regardless of the run that created them.
-var own = map[string]string{target.ManagedBy: target.ManagedByValue}
+var own = map[string]string{kube.ManagedByLabel: kube.ManagedBy}
 
 // createTenantObjects creates a tenant's namespace and a service account that may create TokenReviews. It reuses
 // existing objects.

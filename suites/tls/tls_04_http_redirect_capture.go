@@ -65,7 +65,7 @@ func startCapture(ctx context.Context, r *conformance.Case, routes []ingress.Rou
 		return nil, err
 	}
 	namespace := &corev1.Namespace{Name: c.namespace, Labels: map[string]string{
-		target.ManagedBy: target.ManagedByValue, target.RunLabel: r.ID, "pod-security.kubernetes.io/enforce": "privileged",
+		kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: r.ID, "pod-security.kubernetes.io/enforce": "privileged",
 	}}
 	namespace, err = r.Target.Client.CoreV1().Namespaces().Create(ctx, namespace, metav1.CreateOptions{})
 	if err != nil {
@@ -135,7 +135,7 @@ func (c *capture) manifest(vault *corev1.Pod, routes []ingress.Route, token stri
 		args = append(args, "-find", fmt.Sprintf("%s%d=%s", findHello, i, name))
 	}
 	return &corev1.Pod{
-		Name: "at-" + vault.Name, Namespace: c.namespace, Labels: map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: strings.TrimPrefix(c.namespace, captureNamespace)},
+		Name: "at-" + vault.Name, Namespace: c.namespace, Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: strings.TrimPrefix(c.namespace, captureNamespace)},
 		Spec: corev1.PodSpec{
 			NodeName: vault.Spec.NodeName, HostNetwork: true, RestartPolicy: corev1.RestartPolicyNever,
 			Tolerations:                  []corev1.Toleration{{Operator: corev1.TolerationOpExists}},

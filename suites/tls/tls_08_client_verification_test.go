@@ -229,7 +229,7 @@ func TestImpostorManifest(t *testing.T) {
 	if env["CUSTODY_ENDPOINT"] != nowhere || env["FENCE"] != "false" || strings.Join(sidecar.Args, " ") != "-listen=:8210" || sidecar.ReadinessProbe == nil {
 		t.Errorf("the sidecar is %+v", sidecar)
 	}
-	if pod.Spec.ActiveDeadlineSeconds == nil || pod.Labels[target.ManagedBy] != target.ManagedByValue {
+	if pod.Spec.ActiveDeadlineSeconds == nil || pod.Labels[kube.ManagedByLabel] != kube.ManagedBy {
 		t.Error("the impostor lacks a deadline or the managed-by label")
 	}
 	if pod.Spec.PriorityClassName != "" || pod.Labels[target.RunLabel] != "run" || len(pod.Spec.Volumes) != 1 || pod.Spec.Volumes[0].EmptyDir == nil {
@@ -260,7 +260,7 @@ func TestImpostorMatchesNoSelector(t *testing.T) {
 			services = append(services, corev1.Service{Spec: corev1.ServiceSpec{Selector: selector}})
 		}
 		marks := maps.Clone(c.labels)
-		marks[target.ManagedBy], marks[target.RunLabel] = target.ManagedByValue, "run"
+		marks[kube.ManagedByLabel], marks[target.RunLabel] = kube.ManagedBy, "run"
 		got, err := i.unselectedLabels(marks, services)
 		testutil.WantError(t, name, err, c.want)
 		if _, has := got[c.without]; has || got[target.RunLabel] == "" || len(got) != len(marks)-min(len(c.without), 1) {

@@ -101,7 +101,7 @@ func (i *impostor) adaptContainer(c *corev1.Container) {
 func (i *impostor) unselectedLabels(marks map[string]string, services []corev1.Service) (map[string]string, error) {
 	keys := []string{testpod.InstanceLabel}
 	for _, key := range slices.Sorted(maps.Keys(marks)) {
-		if key != target.ManagedBy && key != target.RunLabel {
+		if key != kube.ManagedByLabel && key != target.RunLabel {
 			keys = append(keys, key)
 		}
 	}

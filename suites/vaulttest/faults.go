@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -220,7 +219,7 @@ func revokeTokens(tenants ...Tenant) Fault {
 		}
 		_, err := witness(ctx, evidence, func(ctx context.Context) bool {
 			_, err := t.Client.Auth().Token().LookupSelfWithContext(ctx)
-			return target.HasStatus(err, http.StatusForbidden)
+			return vaultclient.Forbidden(err)
 		})
 		return err
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
@@ -12,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // The observation outlasts a token or lease by expiryMargin, unless its TTL exceeds both longestTTL and Scenario.Observe.
@@ -60,7 +59,7 @@ func (v *Vault) startObserver(ctx context.Context, subjects map[string]subject) 
 	}
 	o.inspect = func() (found map[string]inventory) {
 		if len(tenants) > 0 && o.err == nil {
-			denied := func(err error) bool { return target.HasStatus(err, http.StatusForbidden) }
+			denied := func(err error) bool { return vaultclient.Forbidden(err) }
 			retry := kube.Retry{Interval: time.Second, Timeout: time.Minute, Permanent: denied} // outlasts another election
 			o.err = retry.Do(ctx, func(ctx context.Context) (err error) {
 				found, err = inspect(ctx, v.Target.WithProvisioner, tenants)

@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
@@ -93,7 +92,7 @@ func readLeases(ctx context.Context, c *api.Client, prefix string, after time.Ti
 	ids, err := listAll(ctx, c, leaseIndex, prefix)
 	for _, id := range ids[:min(len(ids), 50)] { // a client may log in for each request
 		times, err := decode[leaseTimes](c.Sys().LookupWithContext(ctx, id))
-		if err != nil && !target.HasStatus(err, http.StatusBadRequest) { // that means that it has just expired
+		if err != nil && !vaultclient.HasStatus(err, http.StatusBadRequest) { // that means that it has just expired
 			return nil, err
 		}
 		if times.Seconds > 0 && times.Issued.After(after) {

@@ -12,7 +12,6 @@ import (
 
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
@@ -49,8 +48,7 @@ func (v *Vault) startPostgreSQL(ctx context.Context, t T, namespace, password st
 	// If ours were Vault's only egress policy, it would block all other traffic.
 	manifest, _, _ := strings.Cut(postgresManifest, "# Only if Vault's egress is restricted:")
 	for _, policy := range policies.Items {
-		selector, _ := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector) // the API server validated it
-		if selector.Matches(labels.Set(vaultPod.Labels)) && slices.Contains(policy.Spec.PolicyTypes, networkingv1.PolicyTypeEgress) {
+		if kube.SelectorMatches(&policy.Spec.PodSelector, vaultPod.Labels) && slices.Contains(policy.Spec.PolicyTypes, networkingv1.PolicyTypeEgress) {
 			manifest, values["VAULT_PODS"] = postgresManifest, policy.Spec.PodSelector
 		}
 	}

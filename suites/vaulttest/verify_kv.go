@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
@@ -32,7 +30,7 @@ func (k kvStore) do(ctx context.Context, operation func(context.Context, *api.Cl
 	policy := fmt.Sprintf(`path "sys/mounts" { capabilities = ["read"] }
 path "%[1]s/metadata/*" { capabilities = ["read", "list"] }
 path "%[1]s/data/*" { capabilities = ["read", "update"] }`, k.mount.Path)
-	permanent := func(err error) bool { return owned.IsKept(err) || target.HasStatus(err, http.StatusForbidden) }
+	permanent := func(err error) bool { return owned.IsKept(err) || vaultclient.Forbidden(err) }
 	retry := kube.Retry{Interval: time.Second, Timeout: time.Minute, Permanent: permanent} // outlasts an election
 	return retry.Do(ctx, func(ctx context.Context) error {
 		return k.withProvisioner.withPolicy(ctx, policy, func(c *api.Client) error {

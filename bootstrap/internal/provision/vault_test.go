@@ -50,7 +50,7 @@ func TestTokenLifecycle(t *testing.T) {
 		before, since := r.everything(), time.Now()
 		r.ensure()
 		r.unchanged(before)
-		calls, err := r.custody.Admin.AccessLogSince(t.Context(), since)
+		calls, err := r.custody.Admin.AccessLog(t.Context(), since)
 		must(r.t, err)
 		if len(calls) == 0 {
 			t.Error("the key store received no request")

@@ -54,7 +54,7 @@ func (m *simulation) turns(d time.Duration, done func() bool) time.Duration {
 // calls counts the key store calls so far: those that count toward the read quota, and all.
 func (m *simulation) calls() (reads, all int) {
 	m.t.Helper()
-	log, err := m.custody.Admin.AccessLogSince(m.t.Context(), time.Time{})
+	log, err := m.custody.Admin.AccessLog(m.t.Context(), time.Time{})
 	must(m.t, err)
 	for _, call := range log {
 		if strings.HasPrefix(call.Method, "List") || strings.HasPrefix(call.Method, "Get") {

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net/http"
 	"os"
 	"path"
 	"slices"
@@ -138,7 +137,7 @@ func (w *Workspace) verifyNoOtherRoles(ctx context.Context, c *api.Client, conte
 	for _, dir := range slices.Sorted(maps.Keys(directories)) {
 		names, err := vaultclient.List(ctx, c, dir)
 		// The provisioner may not list the roles of a database.
-		if response, ok := errors.AsType[*api.ResponseError](err); ok && response.StatusCode == http.StatusForbidden {
+		if vaultclient.Forbidden(err) {
 			continue
 		}
 		if err != nil {

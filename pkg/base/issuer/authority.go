@@ -43,7 +43,7 @@ func (c *CA) NotAfter() time.Time { return c.cert.NotAfter }
 
 // Trusted reports whether a PEM bundle contains the root, with any validity.
 func (c *CA) Trusted(bundle []byte) bool {
-	return slices.ContainsFunc(certificates(bundle), func(cert *x509.Certificate) bool { return identity(cert) == identity(c.cert) })
+	return slices.ContainsFunc(Certificates(bundle), func(cert *x509.Certificate) bool { return identity(cert) == identity(c.cert) })
 }
 
 // Signed reports whether the root signed the first certificate of a PEM chain.
@@ -88,7 +88,7 @@ func (c *CA) Announce(current Keypair, at time.Time) Keypair {
 
 // Leaf returns the first certificate of a PEM chain.
 func Leaf(chain []byte) (*x509.Certificate, error) {
-	all := certificates(chain)
+	all := Certificates(chain)
 	if len(all) == 0 {
 		return nil, errors.New("no certificate found")
 	}

@@ -44,7 +44,7 @@ func Bundle(at time.Time, bundles ...[]byte) []byte {
 	var joined []byte
 	seen := map[string]bool{}
 	for _, bundle := range bundles {
-		for _, cert := range certificates(bundle) {
+		for _, cert := range Certificates(bundle) {
 			if at.After(cert.NotAfter) || seen[identity(cert)] {
 				continue
 			}
@@ -57,7 +57,7 @@ func Bundle(at time.Time, bundles ...[]byte) []byte {
 
 // LastExpiry returns when the last certificate of a PEM bundle expires, or the zero time if it has none.
 func LastExpiry(bundle []byte) (last time.Time) {
-	for _, cert := range certificates(bundle) {
+	for _, cert := range Certificates(bundle) {
 		if cert.NotAfter.After(last) {
 			last = cert.NotAfter
 		}
@@ -70,8 +70,8 @@ func identity(cert *x509.Certificate) string {
 	return string(cert.RawSubject) + string(cert.RawSubjectPublicKeyInfo)
 }
 
-// certificates parses a PEM bundle and skips anything that is not a certificate.
-func certificates(bundle []byte) []*x509.Certificate {
+// Certificates parses a PEM bundle and skips anything that is not a certificate.
+func Certificates(bundle []byte) []*x509.Certificate {
 	var all []*x509.Certificate
 	for {
 		var block *pem.Block

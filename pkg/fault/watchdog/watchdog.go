@@ -93,7 +93,7 @@ func Start(ctx context.Context, t *target.Target, run string, change Change) (*W
 		helpers: kube.Helpers{Client: t.Client, Namespace: namespaceOf(t), Purpose: "watchdog", Placement: placement},
 		meta: metav1.ObjectMeta{
 			Name:   "vaultproof-watchdog-" + strings.ToLower(rand.Text()[:8]),
-			Labels: map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: run, label: change.Resource},
+			Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: run, label: change.Resource},
 		},
 		stopWaiting: stopWaiting,
 	}

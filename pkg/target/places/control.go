@@ -61,7 +61,7 @@ func newControl(opts Options) (*control, error) {
 func (c *control) meta() metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Name: c.name, Namespace: c.target.Namespace,
-		Labels: map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: c.name},
+		Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: c.name},
 	}
 }
 

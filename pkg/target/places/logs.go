@@ -8,6 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // logs searches the current and previous logs of all containers of all pods, including init containers.
@@ -19,7 +21,7 @@ func logs(client kubernetes.Interface) Source {
 		}
 		var errs []error
 		for i := range all {
-			for _, c := range statuses(&all[i]) {
+			for _, c := range kube.AllStatuses(&all[i]) {
 				errs = append(errs, eachLog(ctx, client, &all[i], c, visit))
 				if ctx.Err() != nil {
 					return ctx.Err()

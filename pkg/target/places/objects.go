@@ -38,11 +38,6 @@ func nameOf(of schema.GroupVersionResource, item json.RawMessage) string {
 	return name + object.Name
 }
 
-// statuses returns the statuses of all containers of a pod.
-func statuses(pod *corev1.Pod) []corev1.ContainerStatus {
-	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses, pod.Status.EphemeralContainerStatuses)
-}
-
 func pods(ctx context.Context, client kubernetes.Interface) ([]corev1.Pod, error) {
 	list, err := client.CoreV1().Pods("").List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -62,7 +57,7 @@ func terminations(client kubernetes.Interface) Source {
 			return err
 		}
 		for i := range all {
-			for _, c := range statuses(&all[i]) {
+			for _, c := range kube.AllStatuses(&all[i]) {
 				for _, state := range []corev1.ContainerState{c.State, c.LastTerminationState} {
 					if state.Terminated == nil || state.Terminated.Message == "" {
 						continue

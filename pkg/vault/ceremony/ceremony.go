@@ -217,7 +217,7 @@ func Revoke(ctx context.Context, client *api.Client) error {
 	switch _, err := client.Auth().Token().LookupSelfWithContext(ctx); {
 	case err == nil:
 		return errors.New("the root token is still valid after Vault revoked it")
-	case !vaultclient.HasStatus(err, http.StatusForbidden):
+	case !vaultclient.Forbidden(err):
 		return fmt.Errorf("verifying that the root token is revoked: %w", err)
 	}
 	return nil

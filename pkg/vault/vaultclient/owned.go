@@ -9,7 +9,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/hashicorp/vault/api"
@@ -68,7 +67,7 @@ func (e Entry) Delete(ctx context.Context, c *api.Client) error {
 func (e Entry) Verify(ctx context.Context, c *api.Client) (exists bool, err error) {
 	stored, err := c.Logical().ReadWithContext(ctx, e.Path)
 	switch {
-	case forbidden(err) && e.Unique:
+	case Forbidden(err) && e.Unique:
 		return true, nil
 	case err != nil:
 		return false, fmt.Errorf("reading %s to verify that vaultproof wrote it: %w", e.Path, err)
@@ -114,7 +113,7 @@ func RevokeToken(ctx context.Context, c *api.Client, token string) error {
 	holder := c.WithNamespace(c.Namespace()) // a copy that keeps the headers
 	holder.SetToken(token)
 	err := holder.Auth().Token().RevokeSelfWithContext(ctx, "")
-	if forbidden(err) {
+	if Forbidden(err) {
 		return nil
 	}
 	return err
@@ -130,5 +129,3 @@ func deletePath(ctx context.Context, c *api.Client, path string) error {
 func keptPath(path, reason string) *owned.Kept {
 	return &owned.Kept{Object: path + " in Vault", Reason: reason, Command: "vault delete " + shell.Quote(path)}
 }
-
-func forbidden(err error) bool { return HasStatus(err, http.StatusForbidden) }

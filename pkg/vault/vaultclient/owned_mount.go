@@ -63,7 +63,7 @@ func CreateMount(ctx context.Context, c *api.Client, at string, input *api.Mount
 		return m, fmt.Errorf("mounting %s at %s/: %w", input.Type, at, err)
 	}
 	created, err := ReadMount(ctx, c, at)
-	if forbidden(err) {
+	if Forbidden(err) {
 		m.unlisted = true
 		return m, nil
 	}
@@ -74,7 +74,7 @@ func CreateMount(ctx context.Context, c *api.Client, at string, input *api.Mount
 // Verify only reads. It reports whether the path is in use, and returns an error unless it is free or has this mount.
 func (m Mount) Verify(ctx context.Context, c *api.Client) (exists bool, err error) {
 	now, err := ReadMount(ctx, c, m.Path)
-	if forbidden(err) && m.unlisted {
+	if Forbidden(err) && m.unlisted {
 		return true, nil
 	}
 	if err != nil || now.Accessor == "" {

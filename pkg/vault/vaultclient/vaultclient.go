@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -29,6 +30,9 @@ func HasStatus(err error, codes ...int) bool {
 	response, ok := errors.AsType[*api.ResponseError](err)
 	return ok && slices.Contains(codes, response.StatusCode)
 }
+
+// Forbidden reports whether err is a 403 from Vault: the token is invalid or lacks permission.
+func Forbidden(err error) bool { return HasStatus(err, http.StatusForbidden) }
 
 // PortRelease is the time allowed for a Vault that has finished sealing to close its cluster port, which it does in the
 // background. If it is unsealed before that, it runs without a cluster listener, and new pods never become voters.

@@ -116,6 +116,13 @@ func (c *Call) useAs(cmd *cobra.Command, name, usage string) {
 	cmd.Flags().AddFlag(&f)
 }
 
+// givenFlags returns the values of the flags that the command line set, by name.
+func (c *Call) givenFlags() map[string]string {
+	given := map[string]string{}
+	c.cmd.Flags().Visit(func(f *pflag.Flag) { given[f.Name] = f.Value.String() })
+	return given
+}
+
 // action returns the RunE of a command that needs the options and the environment.
 func (c *Call) action(do func(context.Context) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) (err error) {

@@ -16,7 +16,7 @@ import (
 const stackNamespaceUsage = "Vault's `NAMESPACE` (default: " + stack.DefaultNamespace + ")"
 
 func (c *Call) deployCommand() *cobra.Command {
-	opts := installer.DeployOptions{Out: c.Out, Flags: standardFlags(c.shared, "namespace", "registry", "vault-version", "seal", "custody-endpoint")}
+	opts := installer.DeployOptions{Out: c.Out}
 	var example, printObjects bool
 	cmd := &cobra.Command{
 		Use:   "deploy",
@@ -58,7 +58,7 @@ Patches in the settings file:
 				_, err := fmt.Fprint(c.Out, installer.Example)
 				return err
 			}
-			markGiven(opts.Flags, c.cmd.Flags())
+			opts.Flags = c.givenFlags()
 			if printObjects {
 				opts.Objects, opts.Out = c.Out, c.stderr
 			}
@@ -85,7 +85,7 @@ Patches in the settings file:
 	cmd.Flags().BoolVar(&printObjects, "print-objects", false,
 		"print Vault's objects as YAML, without Secrets, and all other output to standard error; "+
 			"requires --dry-run with a cluster, and the version and the seal without one")
-	addStandardFlags(cmd.Flags(), opts.Flags, installer.AddFlags)
+	installer.AddFlags(cmd.Flags())
 	c.useAs(cmd, "namespace", stackNamespaceUsage)
 	c.useAs(cmd, "vault-version", "`VERSION` of a new Vault (default: "+images.DefaultVault+"); to change that of an existing one, use 'upgrade run'")
 	c.useAs(cmd, "custody-endpoint", "`HOST:PORT` at which the pods reach a server with the Secret Manager API (default: Google's)")

@@ -98,7 +98,7 @@ func otherProblemsOf(c conformance.Check) (all []otherProblem) {
 		all = append(all, otherProblem{cause.ID, cause.Problem, cause.Fix})
 	}
 	for _, f := range judge.TitledFindings(c.ID) {
-		all = append(all, otherProblem{f.Cause, f.Advice.Problem, f.Advice.Fix()})
+		all = append(all, otherProblem{f.Cause, f.Advice.Problem, f.Advice.Fix})
 	}
 	return all
 }

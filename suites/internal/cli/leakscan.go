@@ -77,7 +77,7 @@ func (c *Call) scanOptions(ctx context.Context, disks bool) (places.Options, err
 		return opts, nil
 	}
 	// Only the nodes and the key store of the kind cluster are known to be containers on this machine.
-	switch custody, err := container.Find(ctx, container.Options{}); {
+	switch custody, err := container.Find(ctx); {
 	case err == nil:
 		opts.Sources = []places.Source{accessLog(custody.Admin())}
 	case !errors.Is(err, container.ErrNotRunning):

@@ -11,7 +11,7 @@ import (
 
 func (c *Call) migrateCommand() *cobra.Command {
 	var opts installer.MigrateOptions
-	opts.Out, opts.Flags = c.Out, standardFlags(c.shared, "namespace", "registry")
+	opts.Out = c.Out
 	cmd := &cobra.Command{
 		Use:   "migrate",
 		Short: "Deploy the hardened Vault with the data of an existing Vault",
@@ -35,7 +35,7 @@ What becomes of the source's settings:
 			if !c.onUserCluster() {
 				return usageErrorf("migrate requires --context NAME or --kubeconfig FILE for the cluster of the new Vault")
 			}
-			markGiven(opts.Flags, c.cmd.Flags())
+			opts.Flags = c.givenFlags()
 			return withInstallerCode(c.installer().Migrate(ctx, opts))
 		}),
 	}

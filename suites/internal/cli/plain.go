@@ -37,7 +37,7 @@ func (c *Call) plainUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	endpoint, err := container.Find(ctx, container.Options{})
+	endpoint, err := container.Find(ctx)
 	if errors.Is(err, container.ErrNotRunning) {
 		return errors.New("the plain Vault stores its keys in the test Secret Manager, which is not running: run `vaultproof up` first")
 	}

@@ -65,15 +65,16 @@ does not create the service account that reads the key store, so pass a token un
 		}
 		return u.check.CheckFiles()
 	}
-	return u.step(cmd, validate, func(ctx context.Context, t *target.Target) (err error) {
-		if opts.Kubeconfig, err = u.printedKubeconfig(); err != nil {
+	return u.step(cmd, validate, func(ctx context.Context, t *target.Target) error {
+		kubeconfig, err := u.printedKubeconfig()
+		if err != nil {
 			return coded{err, exitInfrastructure}
 		}
 		if opts.Seed == 0 {
 			opts.Seed = uint64(time.Now().UnixNano()) % 1_000_000
 		}
-		opts.Check, opts.Context, opts.DryRun = u.check, u.options.Context, u.dryRun
-		t.Cluster = target.ClusterSelection{Kubeconfig: opts.Kubeconfig, Context: opts.Context}
+		opts.Check, opts.DryRun = u.check, u.dryRun
+		t.Cluster = target.ClusterSelection{Kubeconfig: kubeconfig, Context: u.options.Context}
 		opts.Artifacts, opts.Disposable = u.Artifacts, !u.onUserCluster()
 		opts.TestLogins = opts.TestLogins || opts.Disposable
 		result, err := rollout.Run(ctx, u.underLoad(t), opts)

@@ -47,10 +47,7 @@ func (c *Call) verify(ctx context.Context, path string, requirement evidence.Dem
 		return usageErrorf("--key is required: pass the signer's public key, as in vaultproof verify evidence.json --key public.pem --profile certify")
 	}
 	// An empty value would require nothing, and most likely comes from an unset variable.
-	conditions := []string{"digest", "profile", "from", "to"}
-	given := standardFlags(c.cmd.Flags(), conditions...)
-	markGiven(given, c.cmd.Flags())
-	if err := bounded.RefuseEmptyFlags(given, conditions...); err != nil {
+	if err := bounded.RefuseEmptyFlags(c.givenFlags(), "digest", "profile", "from", "to"); err != nil {
 		return coded{err, exitUsage}
 	}
 	if err := requirement.Check(); err != nil {

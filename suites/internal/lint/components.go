@@ -188,7 +188,7 @@ func (u *Upgrade) evaluateImage(name string, old, now component, changes []upgra
 		u.ClientFindings = append(u.ClientFindings, Finding{
 			Check: f.ID, Severity: severity, Location: locationOf(now.object, now.object.Line),
 			Cause: plain(f.ID + "/client/" + now.Name), CauseObject: plain(now.object.GetKind() + " " + now.object.GetName()),
-			Problem: plain(report.Capitalized(f.Title)), Fix: plain(report.Capitalized(f.Mend)) + ".",
+			Problem: plain(report.Capitalized(f.Title)), Fix: plain(report.Capitalized(f.Fix)) + ".",
 			Message: plain(name + ", with image " + now.Image + ": " + f.Hits[0].What),
 		})
 	}

@@ -17,7 +17,7 @@ func (b *builder) addFindings(c report.Check, settings []string) {
 		for _, message := range source.Observed {
 			f := Finding{
 				Check: c.ID, Severity: Error, Location: b.locate(message, settings),
-				Problem: plain(advice.Problem), Message: plain(message), Fix: advice.Mend, Example: advice.Change,
+				Problem: plain(advice.Problem), Message: plain(message), Fix: advice.Fix, Example: advice.Change,
 				Risk: riskOf(c, source), Cause: plain(source.Cause), CauseObject: plain(source.Object), Detail: plain(source.Detail),
 				source: source, optional: c.Level == report.Should,
 			}

@@ -197,7 +197,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 			f := Finding{Check: result.ID, Severity: Warning, Location: b.locate(w.Text, result.Settings), Message: plain(w.Text)}
 			f.WarningCause = w.Cause
 			if w.Advice != nil {
-				f.Fix = plain(w.Advice.Mend)
+				f.Fix = plain(w.Advice.Fix)
 			}
 			b.Findings = append(b.Findings, f)
 		}
@@ -246,7 +246,7 @@ func (b *builder) addUpgrade(ctx context.Context, base *builder, to string, chan
 
 // upgradeFindings returns a finding for each hit.
 func upgradeFindings(f upgrade.Finding, workload string) []report.Finding {
-	advice := &report.Advice{Rank: int(conformance.RiskSafeguard), Problem: plain(report.Capitalized(f.Title)), Mend: plain(report.Capitalized(f.Mend)) + "."}
+	advice := &report.Advice{Rank: int(conformance.RiskSafeguard), Problem: plain(report.Capitalized(f.Title)), Fix: plain(report.Capitalized(f.Fix)) + "."}
 	switch {
 	case slices.Contains(upgradesThatLoseData, f.ID):
 		advice.Rank = int(conformance.RiskData)

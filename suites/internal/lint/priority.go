@@ -60,10 +60,10 @@ func (b *builder) failDisclosedKeys(set *manifest.Set, r *runner.StaticResult) e
 			continue
 		case len(hits) > 0 && (o.GetKind() != "Secret" || o.GetUID() == ""):
 			message = fmt.Sprintf("%s contains %s", object, hits[0])
-			advice.Mend = "Remove it. Then revoke the token, or rotate the encryption key and rekey Vault, because the repository's history keeps the value."
+			advice.Fix = "Remove it. Then revoke the token, or rotate the encryption key and rekey Vault, because the repository's history keeps the value."
 		case storesRootToken(o):
 			message, advice.Problem = object+" has the operator keep the root token in a Secret", "A root token is stored in the cluster"
-			advice.Mend = "Set spec.unsealConfig.options.storeRootToken to false. Then revoke the token, and delete vault-root from the Secret."
+			advice.Fix = "Set spec.unsealConfig.options.storeRootToken to false. Then revoke the token, and delete vault-root from the Secret."
 		default:
 			continue
 		}

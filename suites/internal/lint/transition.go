@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -153,8 +152,7 @@ func (s subject) allowedClients() (all sets.Set[string], policy string) {
 		if o.GroupVersionKind() != networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy") || json.Unmarshal(o.json, &p) != nil {
 			continue
 		}
-		selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector)
-		if err != nil || p.Namespace != s.store.namespace || !selector.Matches(s.store.owner.podLabels) ||
+		if p.Namespace != s.store.namespace || !kube.SelectorMatches(&p.Spec.PodSelector, s.store.owner.podLabels) ||
 			!kube.PolicyRestricts(p, networkingv1.PolicyTypeIngress) {
 			continue
 		}
@@ -179,6 +177,6 @@ func (s subject) allowedClients() (all sets.Set[string], policy string) {
 
 func transitionFinding(d assess.Defect, workload string) report.Finding {
 	return report.Finding{Cause: d.Cause.ID, Object: workload, Observed: []string{d.Where + ": " + d.What}, Advice: &report.Advice{
-		Rank: int(cmp.Or(d.Cause.Risk, conformance.RiskOutage)), Problem: d.Cause.Problem, Mend: d.Cause.Fix,
+		Rank: int(cmp.Or(d.Cause.Risk, conformance.RiskOutage)), Problem: d.Cause.Problem, Fix: d.Cause.Fix,
 	}}
 }

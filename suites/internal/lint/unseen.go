@@ -31,7 +31,7 @@ func (b *builder) addUnseen(start *nextstart.Start) {
 	if reason := hiddenConfig(start); reason != nil {
 		f := report.Finding{Cause: configAtRunTime, Object: b.target.Workload(), Observed: []string{reason.Error()}, Advice: &report.Advice{
 			Rank: int(conformance.RiskData), Problem: "Vault's configuration is written at run time, so it was not seen",
-			Mend: "Mount the configuration from a ConfigMap or a Secret. Or check the running Vault with vaultproof audit, and accept this finding.",
+			Fix: "Mount the configuration from a ConfigMap or a Secret. Or check the running Vault with vaultproof audit, and accept this finding.",
 		}}
 		f.Detail = strings.Join(start.Config().Paths, ",") // the reason names only one unseen source
 		unread, ok := errors.AsType[nextstart.AbsentError](reason)
@@ -40,7 +40,7 @@ func (b *builder) addUnseen(start *nextstart.Start) {
 		}
 		if errors.Is(reason, podspec.ErrNotInManifests) {
 			f.Cause, f.Advice.Problem = configAbsent, "Vault's configuration is in an object that the input lacks, so it was not seen"
-			f.Advice.Mend = "Pass the manifest of that object as another argument, decrypted if it is encrypted. Or accept this finding."
+			f.Advice.Fix = "Pass the manifest of that object as another argument, decrypted if it is encrypted. Or accept this finding."
 			if b.subject.store.withheld[unread.Object] {
 				f.Advice.Problem = "Vault's configuration is in a Secret whose values are encrypted or substituted later, so it was not seen"
 				f.Observed = []string{unread.Object.String() + " does not have its final values in the manifests"}

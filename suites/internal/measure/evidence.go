@@ -204,7 +204,7 @@ func (e *Evidence) checkFor(test Test, title string) report.Check {
 		c.Status = report.Failed
 		c.Advice = &report.Advice{
 			Rank: 2, Problem: "Vault did not recover from the fault",
-			Mend: "Read the pods' logs and events in the directory bundle next to this page.",
+			Fix: "Read the pods' logs and events in the directory bundle next to this page.",
 		}
 	}
 	return c
@@ -214,13 +214,13 @@ func (e *Evidence) checkFor(test Test, title string) report.Check {
 func (e *Evidence) AddFailure(problem, fix, observed string) error {
 	return e.add(report.Check{
 		Title: "the application survives the fault", Assertion: "the application works again once Vault serves",
-		Advice: &report.Advice{Rank: 2, Problem: e.redact(problem), Mend: fix},
+		Advice: &report.Advice{Rank: 2, Problem: e.redact(problem), Fix: fix},
 	}, observed)
 }
 
 // AddLeak is [Evidence.AddFailure] for a secret that those clients have exposed.
 func (e *Evidence) AddLeak(problem, fix, observed string) error {
-	advice := &report.Advice{Rank: 1, Problem: e.redact(problem), Mend: fix}
+	advice := &report.Advice{Rank: 1, Problem: e.redact(problem), Fix: fix}
 	return e.add(report.Check{Area: "security", Assertion: "the application logs no secret", Advice: advice}, observed)
 }
 
@@ -229,7 +229,7 @@ func (e *Evidence) Fail(observed string) error {
 	if report.ExitCode(e.report.Verdict) != 0 {
 		return nil
 	}
-	advice := &report.Advice{Problem: "An assertion of the test does not hold", Mend: "Read the test's output."}
+	advice := &report.Advice{Problem: "An assertion of the test does not hold", Fix: "Read the test's output."}
 	return e.add(report.Check{Assertion: "the test passes", Advice: advice}, observed)
 }
 

@@ -26,7 +26,7 @@ var clientsAdvice = report.Advice{
 	Rank:    int(conformance.RiskOutage),
 	Problem: "Clients stopped working after a restart or a fault",
 	Cost:    "Vault looks healthy, but workloads cannot log in or get their secrets.",
-	Mend: "Fix the clients that the check names, which may still be broken. " +
+	Fix: "Fix the clients that the check names, which may still be broken. " +
 		"If logins return 403, check whether token_reviewer_jwt was bound to a pod " +
 		"that was replaced, and configure the mount without it. If the clients only recover slowly, raise clientBudget in the target file.",
 }

@@ -27,7 +27,7 @@ func TestOneCauseInTwoChecks(t *testing.T) {
 			t.Errorf("%s is blocked by %q, want %q", results[i].ID, results[i].BlockedBy, want)
 		}
 	}
-	if got, want := *results[0].Findings[0].Advice, (report.Advice{Rank: 1, Problem: "its own headline", Mend: "Fix it."}); got != want {
+	if got, want := *results[0].Findings[0].Advice, (report.Advice{Rank: 1, Problem: "its own headline", Fix: "Fix it."}); got != want {
 		t.Errorf("the advice is %+v, want %+v", got, want)
 	}
 	s := given{accepted: []report.Acceptance{{Check: "OWN-01", Cause: "shared", Object: "StatefulSet vault", Until: "2999-01-01"}}}.runner()

@@ -64,19 +64,18 @@ func (f *Flags) Options(parsed *pflag.FlagSet) (conformance.Options, error) {
 
 func (f *Flags) options(isGiven func(*runFlag) bool) (conformance.Options, error) {
 	o := f.opts
-	given := flag.NewFlagSet("", flag.ContinueOnError)
+	given := map[string]string{}
 	var invalid error
 	for _, one := range f.all {
 		if isGiven(one) {
-			given.String(one.name, "", "")
-			_ = given.Set(one.name, one.text) // a string accepts every text
+			given[one.name] = one.text
 		}
 		invalid = cmp.Or(invalid, one.err)
 	}
 	if err := cmp.Or(bounded.RefuseEmptyFlags(given, selectingFlags...), invalid); err != nil {
 		return o, err
 	}
-	hasProfile := given.Lookup("profile") != nil
+	_, hasProfile := given["profile"]
 	o.ListProfile = o.List && hasProfile
 	if !hasProfile && o.Profile == DefaultProfile {
 		o.Profile = ""

@@ -240,7 +240,7 @@ func (g *gates) unsealerFix() string {
 		result, _ := g.latestGate(id)
 		for _, w := range result.TypedWarnings() {
 			if strings.HasPrefix(w.Cause, conformance.UnsealerCausePrefix) && w.Advice != nil {
-				return "Before the restart, " + id + " found that " + w.Text + ". " + w.Advice.Fix()
+				return "Before the restart, " + id + " found that " + w.Text + ". " + w.Advice.Fix
 			}
 		}
 	}

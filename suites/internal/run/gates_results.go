@@ -67,8 +67,8 @@ func (rs *results) describeGate(gate report.Check) string {
 	results := []report.Check{gate}
 	advise(results, conformance.Checks())
 	text := strings.Join(slices.Compact(strings.Split(gate.Reason, "\n")), "; ")
-	if findings := results[0].Findings; len(findings) > 0 && findings[0].Advice != nil && findings[0].Advice.Mend != "" {
-		text += ". " + findings[0].Advice.Mend
+	if findings := results[0].Findings; len(findings) > 0 && findings[0].Advice != nil && findings[0].Advice.Fix != "" {
+		text += ". " + findings[0].Advice.Fix
 	}
 	return rs.secrets.printable(strings.TrimSuffix(text, "."))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -33,7 +34,7 @@ func (p powerOf) State(_ context.Context, node string) (bool, error) {
 
 func TestWhichVaultWasCreatedForTesting(t *testing.T) {
 	const kind, gke = "kind://docker/x/node", "gce://project/zone/node"
-	stack, sandbox := map[string]string{target.ManagedBy: target.ManagedByValue}, map[string]string{target.SandboxLabel: "vault"}
+	stack, sandbox := map[string]string{kube.ManagedByLabel: kube.ManagedBy}, map[string]string{target.SandboxLabel: "vault"}
 	own, other := given{clients: Clients{Power: powerOf{node: "node"}}}, given{clients: Clients{Power: powerOf{node: "another"}}}
 	for name, c := range map[string]struct {
 		run                 given

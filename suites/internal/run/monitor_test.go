@@ -9,7 +9,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 func TestMonitorResults(t *testing.T) {
@@ -27,7 +26,6 @@ func TestMonitorResults(t *testing.T) {
 		body         conformance.MonitorResult
 		findings     int
 		remark       string
-		recorder     bool
 	}{
 		"clean":                  {atRest: report.Passed, body: unchecked(nil), want: report.Passed},
 		"leak":                   {atRest: report.Passed, body: leaks, want: report.Failed, findings: 1},
@@ -35,25 +33,21 @@ func TestMonitorResults(t *testing.T) {
 		"leak after no result":   {atRest: report.Inconclusive, body: leaks, want: report.Failed, findings: 1},
 		"clean after no result":  {atRest: report.Inconclusive, body: unchecked(nil), want: report.Inconclusive},
 		"failed request":         {atRest: report.Passed, body: unchecked(context.DeadlineExceeded), want: report.Inconclusive},
-		"not selected":           {body: leaks},
 		"failover, clean":        {globs: failover, body: unchecked(nil)},
 		"failover, leak":         {globs: failover, body: leaks, want: report.Failed, findings: 1},
 		"failover, denied":       {globs: failover, body: denied, remark: "lacks permission to list secrets"},
-		"recorder, not selected": {recorder: true, body: leaks, want: report.Failed, findings: 1},
-		"recorder, but excluded": {recorder: true, globs: []string{"*", "!OWN-08"}, body: leaks},
+		"not selected":           {body: leaks, want: report.Failed, findings: 1},
+		"excluded":               {globs: []string{"*", "!OWN-08"}, body: leaks},
 		"failover, but excluded": {globs: []string{failoverProfile, "!OWN-*"}, body: leaks},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCatalogue(t)
 			s, check, starts := newTestRun(t), checkOf("OWN-08", conformance.ReadOnly, passes), 0
 			registry.Checks = append(registry.Checks, check)
-			conformance.Monitor(check.Check, func(context.Context, *target.Target, []leak.Needle) conformance.MonitorResult {
+			conformance.Recorder(check.Check, func(context.Context, *conformance.Case, []leak.Needle) conformance.MonitorResult {
 				starts++
 				return c.body
 			})
-			if c.recorder {
-				conformance.Recorder(check.Check, registry.Monitors["OWN-08"].Start)
-			}
 			defer delete(registry.Monitors, "OWN-08")
 			s.checker.parallel, s.plan.globs, s.plan.failover = newParallelRunner(t.Context(), nil, nil), c.globs, c.globs != nil
 			if c.atRest != "" {

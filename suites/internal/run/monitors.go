@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// monitors observe Vault during its restarts and faults; see conformance.Monitor.
+// monitors observe Vault during its restarts and faults; see conformance.Recorder.
 type monitors struct {
 	core
 	checker *checker
@@ -29,10 +29,7 @@ func newMonitors(ck *checker) *monitors {
 
 // monitored reports whether the run starts the monitor of a check.
 func (pl *planner) monitored(c conformance.Check) bool {
-	if pl.selects(c.ID) {
-		return true
-	}
-	return (registry.Monitors[c.ID].Recorder || pl.failover && !pl.partial()) && !pl.excludes(c)
+	return pl.selects(c.ID) || !pl.excludes(c)
 }
 
 // start starts the monitors if next is the first check that disrupts Vault.
@@ -45,7 +42,7 @@ func (m *monitors) start(ctx context.Context, next registered) {
 		defer context.AfterFunc(ctx, cancel)()
 		secrets := m.results.secrets.all()
 		for _, c := range registry.Checks {
-			if start := registry.Monitors[c.Check.ID].Start; start != nil && m.plan.monitored(c.Check) {
+			if start := registry.Monitors[c.Check.ID]; start != nil && m.plan.monitored(c.Check) {
 				result := start(background, m.checker.newCase(c.Check, nil), secrets)
 				c.Body = func(ctx ginkgo.SpecContext, r *conformance.Case) error { return evaluation(r).Conclude(result(ctx, r)) }
 				m.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -91,7 +92,7 @@ func (in *inspector) createdForTesting(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("reading %s: %w", t.Workload(), err)
 	}
-	return set.Labels[target.ManagedBy] == target.ManagedByValue, nil
+	return kube.Managed(set), nil
 }
 
 // addLasting adds the lasting effects of the checks that will run, and of the run itself, to its plan.

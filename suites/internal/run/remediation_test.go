@@ -16,7 +16,7 @@ var remediated = []conformance.Check{
 func TestOnlyFailedChecksGetTheirRemediation(t *testing.T) {
 	results := []report.Check{{ID: "TLS-05", Status: report.Failed}, {ID: "TLS-07", Status: report.Passed}, {ID: "OWN-01", Status: report.Failed}}
 	advise(results, remediated)
-	want := report.Advice{Rank: 1, Problem: "No TLS", Cost: "Tokens leak.", Mend: "Enable TLS.", Change: "tls_disable = false"}
+	want := report.Advice{Rank: 1, Problem: "No TLS", Cost: "Tokens leak.", Fix: "Enable TLS.", Change: "tls_disable = false"}
 	if got := results[0].Advice; got == nil || *got != want {
 		t.Errorf("the advice is %+v, want %+v", got, want)
 	}

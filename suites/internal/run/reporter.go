@@ -159,7 +159,7 @@ func advise(results []report.Check, checks []conformance.Check) {
 		}
 		cause := cmp.Or(result.BlockedBy, result.ID)
 		if r := remediations[cause]; result.Advice == nil && r != (conformance.Remediation{}) {
-			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: r.Fix, Change: r.Example}
+			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Fix: r.Fix, Change: r.Example}
 		}
 		for j, f := range result.Findings {
 			result.Findings[j].Advice = withDefaults(f.Advice, results[i].Advice)
@@ -178,8 +178,8 @@ func withDefaults(own, ofCheck *report.Advice) *report.Advice {
 	if own.Problem == "" {
 		advice.Problem, advice.Cost = ofCheck.Problem, ofCheck.Cost
 	}
-	if own.Mend == "" {
-		advice.Mend, advice.Change = ofCheck.Mend, ofCheck.Change
+	if own.Fix == "" {
+		advice.Fix, advice.Change = ofCheck.Fix, ofCheck.Change
 	}
 	return &advice
 }

@@ -94,7 +94,7 @@ func row(c Change) string {
 			where += ", then a manual check"
 		}
 	}
-	fix := c.Mend
+	fix := c.Fix
 	if c.Keep != "" {
 		fix += "; or keep the old behavior: " + c.Keep
 	}
@@ -127,7 +127,7 @@ func TestPageHasEveryChange(t *testing.T) {
 			t.Errorf("the row of %s lacks its source or its day: %q", c.ID, rows[c.ID])
 		}
 	}
-	odd := row(Change{ID: "x", Title: "a | b*", Introduced: []string{"1.0.0"}, Gone: []string{"1.1.0"}, Keep: "k", Mend: "m"})
+	odd := row(Change{ID: "x", Title: "a | b*", Introduced: []string{"1.0.0"}, Gone: []string{"1.1.0"}, Keep: "k", Fix: "m"})
 	for _, want := range []string{`a \| b\*`, "fixed in 1.1.0", "manual check", "m; or keep the old behavior: k"} {
 		if !strings.Contains(odd, want) {
 			t.Errorf("%q is not in %q", want, odd)

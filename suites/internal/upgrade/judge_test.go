@@ -223,9 +223,9 @@ func TestChangesThatASearchCannotRuleOut(t *testing.T) {
 func TestFixNamesAnUnaffectedRelease(t *testing.T) {
 	release := regexp.MustCompile(`\d+\.\d+\.\d+`)
 	for _, c := range builtInChanges(t) {
-		named := release.FindAllString(c.Mend, -1)
+		named := release.FindAllString(c.Fix, -1)
 		if len(c.Gone) > 0 && (len(named) == 0 || slices.ContainsFunc(named, func(v string) bool { return !has(version.MustParseGeneric(v), c.Gone) })) {
-			t.Errorf("%s is fixed in %v, but its fix is %q", c.ID, c.Gone, c.Mend)
+			t.Errorf("%s is fixed in %v, but its fix is %q", c.ID, c.Gone, c.Fix)
 		}
 	}
 }

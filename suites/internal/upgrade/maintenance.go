@@ -26,7 +26,7 @@ func (r *Result) maintenanceChecks() []report.Check {
 // ElectionChecks returns a check with the warning of [nextstart.ElectionWarning], if there is one.
 func ElectionChecks(warning string) []report.Check {
 	cause := nextstart.SlowElection
-	advice := &report.Advice{Rank: int(cause.Risk), Problem: cause.Problem, Mend: cause.Fix}
+	advice := &report.Advice{Rank: int(cause.Risk), Problem: cause.Problem, Fix: cause.Fix}
 	return warningChecks(Change{ID: nextstart.ElectionCheckID, Title: "Raft's election timers are known"},
 		report.Warning{Text: warning, Cause: cause.ID, Advice: advice})
 }

@@ -183,7 +183,7 @@ func (m *ManifestResult) add(c Change, problem, fix string, hits []Hit) {
 		return
 	}
 	m.Checks = append(m.Checks, c.check(report.Failed, hitsText(hits)))
-	c.Title, c.Mend = problem, fix
+	c.Title, c.Fix = problem, fix
 	m.Findings = append(m.Findings, Finding{c, hits})
 }
 

@@ -87,7 +87,7 @@ func (r *Result) addNextStart(next assess.Result) {
 	finding := Finding{
 		ID: NextStartID, Effect: EffectStart,
 		Title: "a restarted pod would not come back, on any version; Vault is still using what it loaded at its last start",
-		Mend:  "correct these before any pod restarts, and migrate the storage or the seal separately from an upgrade"}
+		Fix:   "correct these before any pod restarts, and migrate the storage or the seal separately from an upgrade"}
 	for _, d := range next.Defects {
 		finding.Hits = append(finding.Hits, Hit{Where: d.Where, What: d.What, cause: d.Cause})
 	}

@@ -71,9 +71,9 @@ func (r *Result) Limits() (limits []string) {
 }
 
 func (c Change) remediation() *report.Advice {
-	advice := &report.Advice{Problem: c.Title, Mend: c.Mend}
+	advice := &report.Advice{Problem: c.Title, Fix: c.Fix}
 	if c.Keep != "" {
-		advice.Mend += ". Or keep the old behavior: " + c.Keep
+		advice.Fix += ". Or keep the old behavior: " + c.Keep
 	}
 	return advice
 }

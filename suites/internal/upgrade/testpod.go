@@ -186,7 +186,7 @@ func (tw *testPod) start(ctx context.Context, found *facts, image string, witnes
 	}
 	tw.made = made
 	name := testPodName + strings.ToLower(rand.Text()[:8])
-	marks := map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: name, partLabel: partTestPod}
+	marks := map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: name, partLabel: partTestPod}
 	unfitted := made.Spec.DeepCopy()
 	if err := tw.namespacePods().Fit(&made.Spec); err != nil { // the test pod lacks the service account that permits Vault's user ID
 		return err

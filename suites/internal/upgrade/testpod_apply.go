@@ -199,7 +199,7 @@ func canMount(ctx context.Context, client *api.Client, kind string) (bool, error
 		enable = client.Sys().EnableAuthWithOptionsWithContext
 	}
 	err := enable(ctx, "vaultproof-"+name, &api.MountInput{Type: name})
-	if target.HasStatus(err, http.StatusBadRequest) {
+	if vaultclient.HasStatus(err, http.StatusBadRequest) {
 		return false, nil
 	}
 	return err == nil, err

@@ -57,7 +57,7 @@ func (tw *testPod) startNeighbors(ctx context.Context, image string, pull []core
 		return err
 	}
 	labels := maps.Clone(own.MatchLabels)
-	labels[target.ManagedBy] = target.ManagedByValue
+	labels[kube.ManagedByLabel] = kube.ManagedBy
 	helpers := tw.namespacePods().Helpers()
 	var err error
 	if helpers.Placement, err = isolation.Scheduling(ctx, tw.target); err != nil {

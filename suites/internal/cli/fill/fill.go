@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/size"
 )
 
@@ -42,7 +43,7 @@ func (p *Plan) Apply(ctx context.Context, t *target.Target, log *slog.Logger) er
 		if err == nil || unhealthy != nil {
 			return unhealthy
 		}
-		if attempt == attempts || target.HasStatus(err, http.StatusBadRequest) {
+		if attempt == attempts || vaultclient.HasStatus(err, http.StatusBadRequest) {
 			return err
 		}
 		log.Warn("resuming the fill", "reason", err.Error())

@@ -44,7 +44,7 @@ type keyStore struct {
 
 // fillKeyStore stores the foreign secrets until the test ends. The next `vaultproof up` replaces the grants.
 func (s *site) fillKeyStore(t *testing.T) *keyStore {
-	server, err := container.Find(t.Context(), container.Options{})
+	server, err := container.Find(t.Context())
 	harness.Must(t, err)
 	for _, principal := range []string{"system:serviceaccount:" + shopNamespace + ":app", stackPrincipal} {
 		grant := secretmanager.Grant{Principal: principal, Role: secretmanager.RoleAdmin, Prefix: "projects/" + project}
@@ -111,7 +111,7 @@ func (s *site) removeNextToForeignKeys(t *testing.T) {
 	deploy := s.deploy(t, "100m").Start()
 	// The deployment never becomes ready, because the sidecar does not initialize Vault next to those secrets.
 	await(t, "waiting for a sidecar to find the foreign secrets", func(ctx context.Context) error {
-		calls, err := server.Admin().AccessLogSince(ctx, began)
+		calls, err := server.Admin().AccessLog(ctx, began)
 		if err != nil || slices.ContainsFunc(calls, isSidecarReadingForeignSecret) {
 			return err
 		}

@@ -109,7 +109,7 @@ func keyStoreAdmin(t *testing.T) secretmanager.AdminClient {
 	if *custodyAdmin != "" {
 		return secretmanager.AdminClient{URL: *custodyAdmin, Token: os.Getenv("VAULTPROOF_CUSTODY_ADMIN_TOKEN")}
 	}
-	server, err := container.Find(t.Context(), container.Options{})
+	server, err := container.Find(t.Context())
 	harness.Must(t, err)
 	return server.Admin()
 }

@@ -183,7 +183,7 @@ func TestAuditFixKeepsTheUnsealer(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		published := strings.Replace(readyPods, "spec: {", "spec: {publishNotReadyAddresses: true, ", 1)
 		result := auditOf(t, combined(withUnsealer, adding(published), replacing("vault-$i.vault-internal", "vault"))).evaluate("ACT-03", injection{})
-		if len(result.Findings) != 1 || !strings.HasPrefix(result.Findings[0].Advice.Fix(), "First connect the unsealer (CronJob vault/unseal)") {
+		if len(result.Findings) != 1 || !strings.HasPrefix(result.Findings[0].Advice.Fix, "First connect the unsealer (CronJob vault/unseal)") {
 			t.Errorf("got %+v", result.Findings)
 		}
 	})

@@ -100,7 +100,7 @@ func TestSlowElectionOnlyWarns(t *testing.T) {
 			vault.replace("performance_multiplier = 1", "")
 			got := vault.start().mustSetUp(isAudit).evaluate("OPS-21", injection{})
 			g.Expect(got.Status).To(Equal(report.Passed))
-			g.Expect(got.TypedWarnings()).To(ConsistOf(HaveField("Advice.Mend", ContainSubstring("performance_multiplier = 1"))))
+			g.Expect(got.TypedWarnings()).To(ConsistOf(HaveField("Advice.Fix", ContainSubstring("performance_multiplier = 1"))))
 			g.Expect(runner.Selected(conformance.Options{Profile: "failover"})).To(ContainElement(got.ID))
 		})
 	}
@@ -146,9 +146,9 @@ func TestFixOfACertificateNamesTheHost(t *testing.T) {
 		g, vault := NewWithT(t), healthy(t)
 		vault.pods[0].public["sys/leader"] = `{"ha_enabled":true,"is_self":true,"leader_address":"https://192.0.2.10:8200"}`
 		g.Expect(auditCheck(vault, audit.RBAC, "TLS-07").Findings).To(ConsistOf(And(
-			HaveField("Cause", report.OtherCause), HaveField("Advice.Mend", MatchRegexp(`192.0.2.10.*server.ha.apiAddr.*no new certificate`)),
+			HaveField("Cause", report.OtherCause), HaveField("Advice.Fix", MatchRegexp(`192.0.2.10.*server.ha.apiAddr.*no new certificate`)),
 		)))
 		vault.replace(publicHost, "other.example.com")
-		g.Expect(auditCheck(vault, audit.RBAC, "TLS-07").Findings).To(ConsistOf(HaveField("Advice.Mend", ContainSubstring("other.example.com"))))
+		g.Expect(auditCheck(vault, audit.RBAC, "TLS-07").Findings).To(ConsistOf(HaveField("Advice.Fix", ContainSubstring("other.example.com"))))
 	})
 }

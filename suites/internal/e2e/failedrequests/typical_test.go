@@ -53,7 +53,7 @@ func TestAuditOfATypicalVaultWarnsOfItsThreeRisks(t *testing.T) {
 			}
 			problems[w.Check] += w.Advice.Problem
 			g.Expect(w.Advice.Rank).To(Equal(1), w.Text)
-			g.Expect(w.Advice.Fix()).NotTo(BeEmpty(), w.Text)
+			g.Expect(w.Advice.Fix).NotTo(BeEmpty(), w.Text)
 		}
 		g.Expect(limits).To(BeNumerically(">", 0))
 		g.Expect(problems).To(Equal(map[string]string{

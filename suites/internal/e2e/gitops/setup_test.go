@@ -56,7 +56,7 @@ patches:
 func newSettings(t *testing.T) string {
 	t.Helper()
 	kindenv.LoadVault(t, images.PortableVault)
-	store, err := container.Find(t.Context(), container.Options{})
+	store, err := container.Find(t.Context())
 	harness.Must(t, err)
 	keys := "projects/" + store.Project + "/secrets/" + namespace + "-"
 	const (

@@ -40,7 +40,7 @@ func RemoveStack(ctx context.Context, t testing.TB, config *rest.Config, client 
 // keyStore returns a client that may delete the stack's keys. The next deployment revokes that permission.
 func keyStore(ctx context.Context, t testing.TB, client kubernetes.Interface) *custody.Client {
 	t.Helper()
-	endpoint, err := container.Find(ctx, container.Options{})
+	endpoint, err := container.Find(ctx)
 	if err != nil {
 		t.Fatalf("finding the stack's key store: %v; run `make up` first", err)
 	}

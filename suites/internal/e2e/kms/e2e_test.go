@@ -46,7 +46,7 @@ func start(t *testing.T) scene {
 		}
 		up(t, "--seal", "gcpckms").MustSucceed()
 	}
-	server, err := container.Find(t.Context(), container.Options{})
+	server, err := container.Find(t.Context())
 	harness.Must(t, err)
 	s := scene{admin: server.Admin(), Vault: vaulttest.Start(t, vaulttest.Options{
 		Kubeconfig: harness.Kubeconfig(), Namespace: stack.DefaultNamespace, Artifacts: harness.Reports(t), Yes: true,

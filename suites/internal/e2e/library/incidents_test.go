@@ -37,7 +37,7 @@ func TestDrainFailsIfTheOutageIsNotInEffect(t *testing.T) {
 	command, _ := compileScenarios(t, "TestDrainDuringAKeyStoreOutage")
 	var output bytes.Buffer
 	command.Stdout = io.MultiWriter(t.Output(), &output)
-	server, err := container.Find(t.Context(), container.Options{})
+	server, err := container.Find(t.Context())
 	harness.Must(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

@@ -57,7 +57,7 @@ func testSeal(t *testing.T, _ *terminal, v *reference.Vault) {
 			began := time.Now()
 			breakSeal(t)
 			harness.Must(t, v.Target.Client.CoreV1().Pods(reference.Namespace).Delete(t.Context(), standby, metav1.DeleteOptions{}))
-			NewWithT(t).Eventually(v.KMS().AccessLogSince, 3*time.Minute, time.Second).WithArguments(t.Context(), began).Should(
+			NewWithT(t).Eventually(v.KMS().AccessLog, 3*time.Minute, time.Second).WithArguments(t.Context(), began).Should(
 				ContainElement(And(HaveField("Method", "GetCryptoKey"), HaveField("Code", code))))
 		})
 		harness.Must(t, v.WaitHealthy(t.Context()))

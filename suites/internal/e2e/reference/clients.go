@@ -14,7 +14,6 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
@@ -93,7 +92,7 @@ func (v *Vault) useEngines(s *session) {
 	versioned, _ := s.read("secret/data/" + team + "/config").Data["data"].(fields)
 	s.require(versioned["value"] == storedValue, "the KV 2 secret has changed")
 	_, err := s.client.Logical().ReadWithContext(s.ctx, "secret/data/payroll/config")
-	s.require(target.HasStatus(err, http.StatusForbidden), "Vault did not deny access to another team's secret")
+	s.require(vaultclient.Forbidden(err), "Vault did not deny access to another team's secret")
 
 	s.field(s.write("transit/encrypt/"+team, fields{"plaintext": storedValue}), "ciphertext")
 	decrypted := s.write("transit/decrypt/"+team, fields{"ciphertext": v.Ciphertext})

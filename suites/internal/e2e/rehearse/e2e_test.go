@@ -29,7 +29,7 @@ import (
 // find discovers the stack.
 func find(t *testing.T) *target.Target {
 	t.Helper()
-	custody, err := container.Find(t.Context(), container.Options{})
+	custody, err := container.Find(t.Context())
 	harness.Must(t, err)
 	vault, err := target.Find(t.Context(), harness.Config(t), target.Options{Namespace: "vault", CustodyEndpoint: custody.HostAddress})
 	harness.Must(t, err)

@@ -6,12 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 type fields = map[string]any
@@ -90,7 +89,7 @@ func (r vaultRecorder) recordCollection(ctx context.Context, path string) error 
 func (r vaultRecorder) recordTokens(ctx context.Context) error {
 	return r.each(ctx, "auth/token/accessors/", func(accessor string) error {
 		token, err := r.WriteWithContext(ctx, "auth/token/lookup-accessor", fields{"accessor": accessor})
-		if target.HasStatus(err, http.StatusForbidden) {
+		if vaultclient.Forbidden(err) {
 			return nil // it has expired or is being revoked
 		}
 		if err != nil {

@@ -37,7 +37,7 @@ spec: {template: {spec: {containers: [{name: vault, resources: {requests: {cpu: 
 // secondVault grants the additional Vault access to the key store and returns its settings.
 func secondVault(t *testing.T) installer.Settings {
 	t.Helper()
-	endpoint, err := container.Find(t.Context(), container.Options{})
+	endpoint, err := container.Find(t.Context())
 	harness.Must(t, err)
 	keys := "projects/" + endpoint.Project + "/secrets/" + second + "-"
 	err = endpoint.Admin().AddGrants(t.Context(),

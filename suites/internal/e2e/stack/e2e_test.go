@@ -33,7 +33,7 @@ func TestStackIsReady(t *testing.T) {
 
 // A pod's failure to reach the listener proves nothing if the listener is down.
 func TestExternalListenerAcceptsConnections(t *testing.T) {
-	place, err := container.Outside(t.Context(), container.Options{})
+	place, err := container.Outside(t.Context())
 	if err != nil || place == "" {
 		t.Fatalf("found no listener outside the cluster (address %q, error: %v)", place, err)
 	}

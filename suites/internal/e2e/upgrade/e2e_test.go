@@ -84,7 +84,7 @@ func (v installed) goTo(t *testing.T, opts rollout.Options) *rollout.Result {
 	t.Helper()
 	opts.Outage, opts.Logf, opts.Check.TestPod = outage, t.Logf, true
 	// The commands in the result run on the control plane node.
-	opts.Kubeconfig = "/etc/kubernetes/admin.conf"
+	v.limited.Target.Cluster.Kubeconfig = "/etc/kubernetes/admin.conf"
 	r, err := rollout.Run(t.Context(), v.limited, opts)
 	if r != nil {
 		show(t, r)

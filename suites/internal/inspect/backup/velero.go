@@ -13,12 +13,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/dynamic"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
@@ -114,8 +114,7 @@ func (v Vault) selectedBy(schedule veleroSchedule) bool {
 		selectors = []*metav1.LabelSelector{cmp.Or(template.LabelSelector, &metav1.LabelSelector{})}
 	}
 	return includes(template.IncludedNamespaces, template.ExcludedNamespaces, v.Namespace) && slices.ContainsFunc(selectors, func(s *metav1.LabelSelector) bool {
-		selector, err := metav1.LabelSelectorAsSelector(s)
-		return err == nil && slices.ContainsFunc(v.Pods, func(pod corev1.Pod) bool { return selector.Matches(labels.Set(pod.Labels)) })
+		return slices.ContainsFunc(v.Pods, func(pod corev1.Pod) bool { return kube.SelectorMatches(s, pod.Labels) })
 	})
 }
 

@@ -75,8 +75,7 @@ func (v *Vault) injectorOf(pod *corev1.Pod, namespace labels.Set, injectors []In
 }
 
 func selects(selector *metav1.LabelSelector, set labels.Set) bool {
-	parsed, err := metav1.LabelSelectorAsSelector(selector)
-	return selector == nil || err == nil && parsed.Matches(set)
+	return selector == nil || kube.SelectorMatches(selector, set)
 }
 
 // namespaceLabels returns only the label that every namespace has if the namespace cannot be read.

@@ -100,13 +100,13 @@ func (c *secretCopy) object(run string) *unstructured.Unstructured {
 	object := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	object.SetGroupVersionKind(c.version.WithKind(fault.KindExternalSecret))
 	object.SetName(c.name())
-	object.SetLabels(map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: run})
+	object.SetLabels(map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: run})
 	return object
 }
 
 // delete deletes the copy that a run created. If run is empty, it may be that of any run.
 func (c *secretCopy) delete(ctx context.Context, v *Vault, run string) error {
-	marks := kube.Marks{Labels: map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: run}}
+	marks := kube.Marks{Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: run}}
 	_, err := kube.DeleteMarked(ctx, kube.Dynamic(c.client(v)), c.name(), marks)
 	if owned.IsKept(err) {
 		return fmt.Errorf("%w: its name is in use: %w", errCannotCopy, err)

@@ -3,7 +3,6 @@ package clients
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,9 +15,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	certutil "k8s.io/client-go/util/cert"
 
-	"github.com/vaultproof/vaultproof/pkg/record/timeline"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
@@ -95,7 +93,7 @@ func (v *Vault) testInjector(ctx context.Context, injector *Injector, config adm
 	}
 	ready, err := v.readyEndpoints(ctx, ref.Namespace, ref.Name)
 	injector.Err = errors.Join(addressErr, err)
-	ca, _ := certutil.ParseCertsPEM(config.CABundle)
+	expires := issuer.LastExpiry(config.CABundle)
 	switch {
 	case err != nil:
 		injector.Detail = err.Error()
@@ -103,21 +101,13 @@ func (v *Vault) testInjector(ctx context.Context, injector *Injector, config adm
 		injector.Detail = name + " is an ExternalName"
 	case len(ready) == 0:
 		injector.State, injector.Detail = Broken, name+" has no ready endpoint"
-	case !Expiry(ca).IsZero() && Expiry(ca).Before(time.Now()):
-		injector.State, injector.Detail = Broken, "its caBundle expired on "+Expiry(ca).UTC().Format(time.DateOnly)
-	case len(ca) == 0:
+	case !expires.IsZero() && expires.Before(time.Now()):
+		injector.State, injector.Detail = Broken, "its caBundle expired on "+expires.UTC().Format(time.DateOnly)
+	case expires.IsZero():
 		injector.Detail = "its caBundle is empty, so the API server probably does not trust the injector's certificate"
 	default:
 		injector.State = Working
 	}
-}
-
-// Expiry returns when the last certificate of a bundle expires; zero for an empty bundle.
-func Expiry(bundle []*x509.Certificate) (last time.Time) {
-	for _, cert := range bundle {
-		last = timeline.Later(last, cert.NotAfter)
-	}
-	return last
 }
 
 // readDeployment returns the Vault address that the injector behind a Service gives to agents; empty if it is unknown.

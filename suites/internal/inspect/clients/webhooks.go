@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
@@ -61,8 +60,7 @@ type Workload struct {
 
 // selects reports whether a webhook is known to be called for the pods of a workload.
 func (v *Vault) selects(ctx context.Context, w webhook, pods Workload) (bool, error) {
-	objects, err := metav1.LabelSelectorAsSelector(cmp.Or(w.ObjectSelector, &metav1.LabelSelector{}))
-	if err != nil || !objects.Matches(labels.Set(pods.Template.Labels)) {
+	if !kube.SelectorMatches(cmp.Or(w.ObjectSelector, &metav1.LabelSelector{}), pods.Template.Labels) {
 		return false, nil // the API server rejects an invalid selector
 	}
 	if selected, known := kube.SelectsNamespace(w.NamespaceSelector, pods.Template.Namespace, nil); known {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
@@ -53,7 +53,7 @@ func (r Reader) secretIDsOf(ctx context.Context, role string) (result assess.Res
 	overdue := 0
 	for _, accessor := range accessors {
 		id, err := r.Client.Logical().WriteWithContext(ctx, role+"/secret-id-accessor/lookup", map[string]any{"secret_id_accessor": accessor})
-		if target.HasStatus(err, http.StatusNotFound) || err == nil && id == nil {
+		if vaultclient.HasStatus(err, http.StatusNotFound) || err == nil && id == nil {
 			continue // it expired after the list
 		}
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
@@ -36,7 +37,7 @@ func (r Reader) providerCAs(ctx context.Context, mount string, names []string) (
 	config, err := r.read(ctx, mount+"config")
 	for _, name := range names {
 		ca := Certificate{
-			Certificate: Last(ParseCertificates([]byte(config.Text(name)))), Place: name + " in " + mount + "config", Manual: true,
+			Certificate: Last(issuer.Certificates([]byte(config.Text(name)))), Place: name + " in " + mount + "config", Manual: true,
 			Fix: "write the current CA to that setting, or logins at this mount fail",
 		}
 		if ca.Certificate == nil {
@@ -71,7 +72,7 @@ func (r Reader) trustedCertificates(ctx context.Context, mounts []string) (resul
 	found, coverage, err := walk.Sample(ctx, r.Rand, "certificate auth roles", roles, walk.MaxRoles, func(ctx context.Context, one role) (trusted, error) {
 		settings, err := r.read(ctx, one.path)
 		return trusted{one.mount, Certificate{
-			Certificate: Last(ParseCertificates([]byte(settings.Text("certificate")))), Place: one.path, Manual: true,
+			Certificate: Last(issuer.Certificates([]byte(settings.Text("certificate")))), Place: one.path, Manual: true,
 			Fix: "write a current certificate to the role, or delete the role if no client uses it",
 		}}, err
 	})

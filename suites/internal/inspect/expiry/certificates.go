@@ -3,7 +3,6 @@ package expiry
 import (
 	"cmp"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
@@ -79,17 +78,6 @@ func (c Certificate) due(now time.Time) bool {
 		window = caNotice
 	}
 	return left < min(window, c.NotAfter.Sub(c.NotBefore)/4) || c.Manual && left < notice
-}
-
-// ParseCertificates returns the certificates in PEM text, and ignores anything else.
-func ParseCertificates(text []byte) []*x509.Certificate {
-	var all []*x509.Certificate
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, certificate)
-		}
-	}
-	return all
 }
 
 // Last returns the certificate that expires last, or nil for an empty list. A trust bundle keeps old CAs during a

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/vaultaddr"
@@ -42,7 +43,7 @@ func IngressCertificates(ctx context.Context, client kubernetes.Interface, route
 				result.Unchecked("the certificate in "+place, err)
 				continue
 			}
-			for i, c := range ParseCertificates(secret.Data[corev1.TLSCertKey]) {
+			for i, c := range issuer.Certificates(secret.Data[corev1.TLSCertKey]) {
 				// Clients can bypass an expired intermediate, and a listener with several Secrets picks one by host name.
 				served := i == 0 && (len(route.Secrets) == 1 || c.VerifyHostname(route.Name()) == nil)
 				result.Add(Certificate{Certificate: c, Place: place, Manual: !Managed(secret), InUse: served, Fix: "renew it, or clients cannot reach Vault through this route"}.Evaluate(now))
@@ -58,7 +59,7 @@ func InjectorCertificates(ctx context.Context, client kubernetes.Interface, vaul
 	coverage, err := walk.List(ctx, "MutatingWebhookConfigurations", list, metav1.ListOptions{}, func(config *admissionv1.MutatingWebhookConfiguration) error {
 		for _, webhook := range config.Webhooks {
 			ca := Certificate{
-				Certificate: Last(ParseCertificates(webhook.ClientConfig.CABundle)), Place: "caBundle in MutatingWebhookConfiguration " + config.Name,
+				Certificate: Last(issuer.Certificates(webhook.ClientConfig.CABundle)), Place: "caBundle in MutatingWebhookConfiguration " + config.Name,
 				Manual: config.Annotations["cert-manager.io/inject-ca-from"] == "", InUse: true,
 				Fix: "renew the injector's certificate and the bundle, or new pods get no Vault agent",
 			}

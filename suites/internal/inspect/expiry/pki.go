@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
@@ -31,8 +32,8 @@ func (r Reader) PKI(ctx context.Context) (result assess.Result) {
 	})
 }
 
-// issuer is one CA of a PKI mount.
-type issuer struct {
+// pkiIssuer is one CA of a PKI mount.
+type pkiIssuer struct {
 	id, name  string
 	isDefault bool
 	// chain starts with the issuer's own certificate.
@@ -52,7 +53,7 @@ func (r Reader) pkiMount(ctx context.Context, mount string, settings *api.MountO
 	if denied { // Vault's response names neither the policy nor the fix
 		err = fmt.Errorf("the token may not read the mount's roles: repeat the PKI lines of the audit policy for it%.0w", err)
 	}
-	if denied && !slices.ContainsFunc(issuers, func(i issuer) bool { return i.chain[0].NotAfter.Sub(r.Now) < notice }) {
+	if denied && !slices.ContainsFunc(issuers, func(i pkiIssuer) bool { return i.chain[0].NotAfter.Sub(r.Now) < notice }) {
 		result.NotTested("cannot check whether the certificates of PKI mount %s would outlast their issuer: repeat the PKI lines of the audit policy for it", mount)
 	} else {
 		result.Unchecked("whether an expiring issuer of "+mount+" is in use", err)
@@ -64,7 +65,7 @@ func (r Reader) pkiMount(ctx context.Context, mount string, settings *api.MountO
 		}
 		result.Add(expires, issuing)
 	}
-	if !slices.ContainsFunc(issuers, func(i issuer) bool { return i.isDefault }) {
+	if !slices.ContainsFunc(issuers, func(i pkiIssuer) bool { return i.isDefault }) {
 		return result, nil
 	}
 	crl, err := r.crl(ctx, mount)
@@ -73,7 +74,7 @@ func (r Reader) pkiMount(ctx context.Context, mount string, settings *api.MountO
 }
 
 // issuers reads the default issuer first. Vault serves these paths without a token.
-func (r Reader) issuers(ctx context.Context, mount string) (issuers []issuer, total int, err error) {
+func (r Reader) issuers(ctx context.Context, mount string) (issuers []pkiIssuer, total int, err error) {
 	list, err := r.Client.Logical().ListWithContext(ctx, mount+"issuers")
 	if err != nil {
 		return nil, 0, fmt.Errorf("listing the issuers: %w", err)
@@ -83,7 +84,7 @@ func (r Reader) issuers(ctx context.Context, mount string) (issuers []issuer, to
 	}
 	for _, id := range walk.Strings(list.Data["keys"]) {
 		info := walk.Fields(list.Data).Object("key_info").Object(id)
-		one := issuer{id: id, name: info.Text("issuer_name"), isDefault: info["is_default"] == true}
+		one := pkiIssuer{id: id, name: info.Text("issuer_name"), isDefault: info["is_default"] == true}
 		if one.isDefault {
 			issuers = slices.Insert(issuers, 0, one)
 		} else {
@@ -97,22 +98,22 @@ func (r Reader) issuers(ctx context.Context, mount string) (issuers []issuer, to
 			return nil, 0, err
 		}
 		for _, text := range append([]string{found.Text("certificate")}, walk.Strings(found["ca_chain"])...) {
-			issuers[i].chain = append(issuers[i].chain, ParseCertificates([]byte(text))...)
+			issuers[i].chain = append(issuers[i].chain, issuer.Certificates([]byte(text))...)
 		}
 	}
-	return slices.DeleteFunc(issuers, func(i issuer) bool { return len(i.chain) == 0 }), total, nil
+	return slices.DeleteFunc(issuers, func(i pkiIssuer) bool { return len(i.chain) == 0 }), total, nil
 }
 
-func (i issuer) signsFor(role pkiRole) bool {
+func (i pkiIssuer) signsFor(role pkiRole) bool {
 	return role.issuer == i.id || role.issuer == i.name || role.issuer == "default" && i.isDefault
 }
 
-func (i issuer) place(mount string) string {
+func (i pkiIssuer) place(mount string) string {
 	return "PKI issuer " + mount + "issuer/" + cmp.Or(i.name, i.id)
 }
 
 // firstToExpire follows the chain to the root. Where a parent was reissued or cross-signed, the longer one counts.
-func (i issuer) firstToExpire() *x509.Certificate {
+func (i pkiIssuer) firstToExpire() *x509.Certificate {
 	first, child := i.chain[0], i.chain[0]
 	for range i.chain {
 		parent := Last(slices.DeleteFunc(slices.Clone(i.chain), func(c *x509.Certificate) bool { return child.CheckSignatureFrom(c) != nil }))
@@ -129,7 +130,7 @@ func (i issuer) firstToExpire() *x509.Certificate {
 
 // evaluate ignores the expiry of a retired issuer, which is neither the default nor referenced by a role. If the roles
 // are hidden, the default issuer counts as used until it has expired, after which the mount may be abandoned.
-func (i issuer) evaluate(mount string, roles []pkiRole, hidden bool, now time.Time) assess.Result {
+func (i pkiIssuer) evaluate(mount string, roles []pkiRole, hidden bool, now time.Time) assess.Result {
 	used := slices.ContainsFunc(roles, i.signsFor) || hidden && i.isDefault && now.Before(i.chain[0].NotAfter)
 	ca := Certificate{
 		Certificate: i.firstToExpire(), Place: i.place(mount), Manual: true,
@@ -175,7 +176,7 @@ func (r Reader) pkiRoles(ctx context.Context, path string, mount *api.MountOutpu
 }
 
 // issuingEnds reports a role that soon cannot issue, because its certificates would outlast the issuer.
-func (r Reader) issuingEnds(ctx context.Context, mount string, i issuer, roles []pkiRole) (result assess.Result) {
+func (r Reader) issuingEnds(ctx context.Context, mount string, i pkiIssuer, roles []pkiRole) (result assess.Result) {
 	own := i.chain[0]
 	var longest pkiRole
 	for _, role := range roles {

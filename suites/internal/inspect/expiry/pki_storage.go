@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
@@ -89,7 +90,7 @@ func (r Reader) issuedPerDay(ctx context.Context, mount string, serials []string
 		if err != nil {
 			return 0, err
 		}
-		for _, c := range ParseCertificates([]byte(found.Text("certificate"))) {
+		for _, c := range issuer.Certificates([]byte(found.Text("certificate"))) {
 			ages = append(ages, r.Now.Sub(c.NotBefore))
 		}
 	}

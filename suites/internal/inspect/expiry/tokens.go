@@ -12,7 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
@@ -228,7 +228,7 @@ func (r Reader) UnsampledTokens(ctx context.Context, sampled []walk.Token) ([]wa
 
 func (r Reader) tokenOfLease(ctx context.Context, id string) (walk.Token, error) {
 	secret, err := r.Client.Logical().WriteWithContext(ctx, leaseLookup, map[string]any{"lease_id": id})
-	if target.HasStatus(err, http.StatusBadRequest) || err == nil && secret == nil {
+	if vaultclient.HasStatus(err, http.StatusBadRequest) || err == nil && secret == nil {
 		return walk.Token{}, nil // it expired after the list
 	}
 	if err != nil {

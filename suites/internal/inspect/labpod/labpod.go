@@ -134,7 +134,7 @@ func manifest(r *conformance.Case, args []string, vault string, placement map[st
 	requests := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("512Mi")}
 	return &corev1.Pod{
 		GenerateName: "lab-",
-		Labels:       map[string]string{target.ManagedBy: target.ManagedByValue, target.NameLabel: "lab", target.RunLabel: r.ID},
+		Labels:       map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.NameLabel: "lab", target.RunLabel: r.ID},
 		Annotations:  kube.MustStay(),
 		Spec: corev1.PodSpec{
 			RestartPolicy:                 corev1.RestartPolicyNever,

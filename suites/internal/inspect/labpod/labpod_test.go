@@ -9,6 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/lab"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -74,7 +75,7 @@ func TestLabPodIsRestricted(t *testing.T) {
 		t.Error("without a registry, the image is pulled from Docker Hub")
 	case *p.Spec.AutomountServiceAccountToken:
 		t.Error("it gets a token of the API server")
-	case p.Labels[target.RunLabel] != "run-1", p.Labels[target.ManagedBy] != target.ManagedByValue:
+	case p.Labels[target.RunLabel] != "run-1", p.Labels[kube.ManagedByLabel] != kube.ManagedBy:
 		t.Errorf("its labels %v do not identify the run", p.Labels)
 	case p.Annotations["karpenter.sh/do-not-disrupt"] != "true":
 		t.Error("it may be moved to another node, and its work be lost")

@@ -97,9 +97,7 @@ func shellIn(t *target.Target, pod corev1.Pod) func(context.Context, string, ...
 	return func(ctx context.Context, script string, args ...string) (string, error) {
 		ctx, cancel := context.WithTimeout(ctx, execTimeout)
 		defer cancel()
-		return kube.Command{
-			Namespace: pod.Namespace, Pod: pod.Name, Container: t.Container, Args: append([]string{"sh", "-c", script, "sh"}, args...),
-		}.Output(ctx, t.Config, t.Client)
+		return t.ExecOutput(ctx, pod.Name, append([]string{"sh", "-c", script, "sh"}, args...)...)
 	}
 }
 

@@ -168,8 +168,7 @@ func widen(policies []networkingv1.NetworkPolicy, other kube.NetworkPod) {
 func blocksDNS(pod kube.NetworkPod, spec corev1.PodSpec) (policy string) {
 	var rules []kube.NetworkRule
 	for _, p := range pod.Policies {
-		selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector)
-		if err == nil && selector.Matches(pod.Labels) && kube.PolicyRestricts(p, networkingv1.PolicyTypeEgress) {
+		if kube.SelectorMatches(&p.Spec.PodSelector, pod.Labels) && kube.PolicyRestricts(p, networkingv1.PolicyTypeEgress) {
 			policy, rules = p.Name, append(rules, kube.NetworkRules(p, networkingv1.PolicyTypeEgress)...)
 		}
 	}

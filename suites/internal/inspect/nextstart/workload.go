@@ -47,9 +47,9 @@ func readWorkload(ctx context.Context, t *target.Target) (workload, error) {
 		w.kind, w.ObjectMeta, w.template = "Deployment", deployment.ObjectMeta, *cmp.Or(t.LiveTemplate(), &deployment.Spec.Template)
 		return w, nil
 	}
-	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
+	set, err := t.ReadStatefulSet(ctx)
 	if err != nil {
-		return w, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)
+		return w, err
 	}
 	w.ObjectMeta, w.template, w.claims = set.ObjectMeta, set.Spec.Template, set.Spec.VolumeClaimTemplates
 	w.template = *cmp.Or(t.LiveTemplate(), &w.template)

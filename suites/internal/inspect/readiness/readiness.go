@@ -2,21 +2,11 @@
 package readiness
 
 import (
-	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
-
-// ErrUnclear means that a probe's result for a sealed Vault cannot be determined.
-var ErrUnclear = podspec.ErrUnclearProbe
-
-// OfSealed is [podspec.ReadyWhileSealed].
-func OfSealed(spec corev1.PodSpec, container, unsealer string) (why string, err error) {
-	return podspec.ReadyWhileSealed(spec, container, unsealer)
-}
 
 // SealedIsReady is the cause of every finding that follows from a readiness probe which a sealed pod passes.
 var SealedIsReady = conformance.Cause{

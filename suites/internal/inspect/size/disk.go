@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -28,9 +27,7 @@ func ReadDisk(ctx context.Context, t *target.Target) (Disk, error) {
 	}
 	var out strings.Builder
 	var data, free int64
-	err := kube.Command{
-		Namespace: t.Namespace, Pod: active.Pod.Name, Container: t.Container, Args: []string{"sh", "-c", diskScript, "sh", dir},
-	}.Run(ctx, t.Config, t.Client, &out)
+	err := t.Exec(ctx, active.Pod.Name, nil, &out, "sh", "-c", diskScript, "sh", dir)
 	if err == nil {
 		_, err = fmt.Sscan(out.String(), &data, &free)
 	}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
@@ -61,7 +62,7 @@ func fieldsOf(object runtime.Object, metadata metav1.Object) []field {
 }
 
 func terminationMessages(pod *corev1.Pod) (fields []field) {
-	for _, c := range Statuses(pod) {
+	for _, c := range kube.AllStatuses(pod) {
 		for _, ended := range []*corev1.ContainerStateTerminated{c.State.Terminated, c.LastTerminationState.Terminated} {
 			if ended != nil {
 				fields = append(fields, field{
@@ -137,9 +138,4 @@ var (
 func RunsServer(c corev1.Container) bool {
 	text := podspec.CommandLines(c)
 	return serverCommand.MatchString(text) || serverImage.MatchString(c.Image) && slices.Contains([]string{"", "server"}, text)
-}
-
-// Statuses returns the status of every container of a pod.
-func Statuses(pod *corev1.Pod) []corev1.ContainerStatus {
-	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses, pod.Status.EphemeralContainerStatuses)
 }

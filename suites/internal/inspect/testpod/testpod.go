@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -35,7 +36,7 @@ func New(t *target.Target, template corev1.PodTemplateSpec, name, run string, ad
 	return &corev1.Pod{Spec: *spec,
 		Name:        name + "-0",
 		Namespace:   t.Namespace,
-		Labels:      labels.Merge(template.Labels, labels.Set{target.ManagedBy: target.ManagedByValue, target.RunLabel: run}),
+		Labels:      labels.Merge(template.Labels, labels.Set{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: run}),
 		Annotations: maps.Clone(template.Annotations)}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // maxLeasePaths limits the lists of [Leases]. Methods such as userpass and LDAP have one path for each user.
@@ -75,7 +75,7 @@ func LookupLeases(ctx context.Context, c *api.Client, random *rand.Rand, what st
 	leases, coverage, err := Sample(ctx, random, what, ids, limit, func(ctx context.Context, id string) (Lease, error) {
 		secret, err := c.Logical().WriteWithContext(ctx, leaseLookup, map[string]any{"lease_id": id})
 		switch {
-		case target.HasStatus(err, http.StatusBadRequest), err == nil && secret == nil:
+		case vaultclient.HasStatus(err, http.StatusBadRequest), err == nil && secret == nil:
 			return Lease{}, nil // it has expired or was revoked
 		case err != nil:
 			return Lease{}, fmt.Errorf("looking up one of the %s: %w", what, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 const (
@@ -60,7 +61,7 @@ func children(ctx context.Context, c *api.Client) ([]string, error) {
 
 // InChildNamespace marks the error of a request in a child namespace if Vault denied it.
 func InChildNamespace(err error) error {
-	if forbidden(err) {
+	if vaultclient.Forbidden(err) {
 		return fmt.Errorf("%w: %w", conformance.ErrChildNamespace, err)
 	}
 	return err

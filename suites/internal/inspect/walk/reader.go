@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -91,7 +90,7 @@ func readerToken(ctx context.Context, r *conformance.Case) (token string, err er
 			return nil // the token expires, and the next run removes the policy and the role
 		})
 		token, err = createReader(ctx, c)
-		if forbidden(err) {
+		if vaultclient.Forbidden(err) {
 			token = c.Token()
 			return nil
 		}
@@ -133,9 +132,6 @@ func removeReader(ctx context.Context, c *api.Client, token string) error {
 
 // Denied is [target.Denied].
 func Denied(err error) bool { return target.Denied(err) }
-
-// forbidden reports whether Vault denied a request.
-func forbidden(err error) bool { return target.HasStatus(err, http.StatusForbidden) }
 
 // Rate is the number of requests per second that all clients from [Limit] send to Vault together.
 const Rate = 200

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // Token is the result of auth/token/lookup-accessor. It does not contain the token itself.
@@ -96,7 +97,7 @@ func LookupTokens(ctx context.Context, c *api.Client, random *rand.Rand, accesso
 	tokens, coverage, err := Sample(ctx, random, "tokens", accessors, limit, func(ctx context.Context, accessor string) (Token, error) {
 		secret, err := c.Auth().Token().LookupAccessorWithContext(ctx, accessor)
 		switch {
-		case tokenGone(err), err == nil && secret == nil, forbidden(err) && mayLookUp(ctx, c):
+		case tokenGone(err), err == nil && secret == nil, vaultclient.Forbidden(err) && mayLookUp(ctx, c):
 			return Token{}, nil
 		case err != nil:
 			return Token{}, fmt.Errorf("looking up a token by its accessor: %w", err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 func TestStaleAccessorIsNotAMissingPermission(t *testing.T) {
@@ -25,7 +26,7 @@ func TestStaleAccessorIsNotAMissingPermission(t *testing.T) {
 	testutil.Must(t, err)
 	_, err = root.Logical().Delete(entries + slices.DeleteFunc(after, func(key string) bool { return slices.Contains(before, key) })[0])
 	testutil.Must(t, err)
-	if _, err := root.Auth().Token().LookupAccessor(stale.Auth.Accessor); !forbidden(err) || tokenGone(err) {
+	if _, err := root.Auth().Token().LookupAccessor(stale.Auth.Accessor); !vaultclient.Forbidden(err) || tokenGone(err) {
 		t.Fatalf("Vault's response to the stale accessor is %v, want permission denied", err)
 	}
 

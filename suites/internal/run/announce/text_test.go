@@ -64,11 +64,11 @@ func TestTextOfPassingRuns(t *testing.T) {
 func TestRisksAreRankedWithTheirFixes(t *testing.T) {
 	g := NewWithT(t)
 	fix := strings.Repeat("Reserve a node pool. ", 30) + "Then restart the pods."
-	backup := report.Warning{Text: "no backup", Advice: &report.Advice{Rank: 1, Problem: "No backup was found", Mend: "Schedule one."}}
+	backup := report.Warning{Text: "no backup", Advice: &report.Advice{Rank: 1, Problem: "No backup was found", Fix: "Schedule one."}}
 	r := &report.Report{Checks: []report.Check{
-		{ID: "ISO-01", Status: report.Failed, Reason: "no taint", Advice: &report.Advice{Rank: 3, Problem: "Shared nodes", Mend: fix}},
+		{ID: "ISO-01", Status: report.Failed, Reason: "no taint", Advice: &report.Advice{Rank: 3, Problem: "Shared nodes", Fix: fix}},
 		{ID: "OPS-36", Status: report.Passed, Warnings: []string{backup.Text}, WarningDetails: []report.Warning{backup}},
-		{ID: "TLS-05", Status: report.Failed, Reason: "tls_disable", Advice: &report.Advice{Rank: 1, Problem: "Plain HTTP", Mend: "Enable TLS."}},
+		{ID: "TLS-05", Status: report.Failed, Reason: "tls_disable", Advice: &report.Advice{Rank: 1, Problem: "Plain HTTP", Fix: "Enable TLS."}},
 	}}
 	report.Judge(r, nil)
 	m := message(r, nil, "page")
@@ -93,7 +93,7 @@ func TestInputStaysText(t *testing.T) {
 	g := NewWithT(t)
 	r := night("run", "2.0.4", report.Failed)
 	r.Target.Cluster = "<!channel> &\nCERTIFIED"
-	r.Checks[0].Advice = &report.Advice{Problem: "<https://example.com|click>", Mend: "<!here> hvs.0123456789abcdefghij"}
+	r.Checks[0].Advice = &report.Advice{Problem: "<https://example.com|click>", Fix: "<!here> hvs.0123456789abcdefghij"}
 	r.Checks[0].Warnings = []string{strings.Repeat("x", maxLineLength/2-35) + " hvs.0123456789abcdefghij " + strings.Repeat("x", maxLineLength)}
 	m := message(r, nil, "page")
 	g.Expect(m.Text).To(ContainSubstring(`cluster &lt;!channel&gt; &amp;\nCERTIFIED (profile`))

@@ -104,7 +104,7 @@ func TestSealErrorAtStartup(t *testing.T) {
 func TestMissingPermissionOfTheTutorial(t *testing.T) {
 	g, c := NewWithT(t), new(Collector)
 	replay(t, c, "missing-permission.log", injected, 1)
-	f := report.Fault{Successor: "vault-2", OutageMS: 60_000, BudgetMS: 14_000, Phases: report.Phases{Elected: report.MS(150)}}
+	f := report.Fault{Successor: "vault-2", OutageMS: 60_000, BudgetMS: 14_000, Phases: report.Phases{Elected: new(150.0)}}
 	f = explained(c, f, Trial{})
 	g.Expect(f.Diagnosis.Summary).To(MatchRegexp("^Clients did not reach vault-2 .* permission to label its pod.$"))
 	g.Expect(keyLines(f)).To(ContainElement(ContainSubstring("pods/vault-2, resp statuscode: 403")))

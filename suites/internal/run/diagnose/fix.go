@@ -84,7 +84,7 @@ func (r Run) violationFix(check string) string {
 			case v.Advice == nil || v.Unjudged != "":
 			case p.Name == report.Reunseal && slices.Contains(rehearsals, check),
 				(p.Name == report.Reunseal || p.Name == report.Routing) && aboutRecovery && inTrial:
-				return v.Advice.Fix()
+				return v.Advice.Fix
 			}
 		}
 	}

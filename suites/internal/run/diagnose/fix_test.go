@@ -52,7 +52,7 @@ func TestAViolationExplainsOnlyTheChecksOfItsTrial(t *testing.T) {
 	trial := func(check string, from int64) report.Fault {
 		return report.Fault{Check: check, InjectedAt: time.Unix(from, 0), Diagnosis: &report.Diagnosis{End: time.Unix(from+60, 0)}}
 	}
-	violation := report.Violation{At: time.Unix(110, 0), Advice: &report.Advice{Mend: "Fix the probe."}}
+	violation := report.Violation{At: time.Unix(110, 0), Advice: &report.Advice{Fix: "Fix the probe."}}
 	run := Run{
 		Faults:   []report.Fault{trial("RES-01", 10), trial("RES-02", 100)},
 		Promises: []report.Promise{{Name: report.Reunseal, Violations: []report.Violation{violation}}},

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
@@ -115,7 +115,7 @@ func policyOf(ctx context.Context, client *api.Client, generatesRoot bool) (r Re
 		// Depending on its version and configuration, Vault requires no token for this.
 		anonymous := client.WithRequestCallbacks(func(request *api.Request) { request.ClientToken = "" })
 		_, err := anonymous.Sys().GenerateRootStatusWithContext(ctx)
-		generatesRoot = target.HasStatus(err, http.StatusForbidden)
+		generatesRoot = vaultclient.Forbidden(err)
 		if err != nil && !generatesRoot {
 			return r, err
 		}

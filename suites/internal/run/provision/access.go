@@ -195,14 +195,14 @@ func (p *Access) addEngines(ctx context.Context, provisioner, load *api.Client) 
 func (p *Access) mountEmpty(ctx context.Context, c *api.Client, path string, input *api.MountInput) error {
 	input.Description, input.Local = mountDescription, true
 	mount, err := vaultclient.CreateMount(ctx, c, path, input)
-	if target.HasStatus(err, http.StatusBadRequest) { // the path is in use
+	if vaultclient.HasStatus(err, http.StatusBadRequest) { // the path is in use
 		if err := sweep(ctx, c, mount); err != nil {
 			return err
 		}
 		mount, err = vaultclient.CreateMount(ctx, c, path, input)
 	}
 	// After any other error, Vault may have mounted the engine.
-	if !target.HasStatus(err, http.StatusBadRequest) && !forbidden(err) {
+	if !vaultclient.HasStatus(err, http.StatusBadRequest) && !vaultclient.Forbidden(err) {
 		p.mounts = append(p.mounts, mount)
 	}
 	return err
@@ -214,7 +214,7 @@ func sweep(ctx context.Context, c *api.Client, leftover vaultclient.Mount) error
 	c.SetClientTimeout(unmountTimeout)
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
-	retry := kube.Retry{Interval: time.Second, Permanent: func(err error) bool { return forbidden(err) || owned.IsKept(err) }}
+	retry := kube.Retry{Interval: time.Second, Permanent: func(err error) bool { return vaultclient.Forbidden(err) || owned.IsKept(err) }}
 	err := retry.Do(ctx, func(ctx context.Context) error { return leftover.Remove(ctx, c) })
 	switch path := leftover.Path; {
 	case owned.IsKept(err):
@@ -227,13 +227,11 @@ func sweep(ctx context.Context, c *api.Client, leftover vaultclient.Mount) error
 	return nil
 }
 
-func forbidden(err error) bool { return target.HasStatus(err, http.StatusForbidden) }
-
 // firstWrite writes to a possibly new mount and retries while it initializes. A 403 is not retried.
 func firstWrite(ctx context.Context, load *api.Client, path string, data map[string]any) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	err := kube.Retry{Interval: 250 * time.Millisecond, Permanent: forbidden}.Do(ctx, func(ctx context.Context) error {
+	err := kube.Retry{Interval: 250 * time.Millisecond, Permanent: vaultclient.Forbidden}.Do(ctx, func(ctx context.Context) error {
 		_, err := load.Logical().WriteWithContext(ctx, path, data)
 		return err
 	})
@@ -300,7 +298,7 @@ func CheckToken(ctx context.Context, t *target.Target) error {
 	}
 	clear(token)
 	err = t.WithProvisioner(ctx, func(c *api.Client) error { return target.Grants(ctx, c, "sys/mounts/"+Name, "update", "delete") })
-	if target.HasStatus(err, http.StatusForbidden) {
+	if vaultclient.Forbidden(err) {
 		return errors.New("the token is invalid or expired, or lacks the default policy (HTTP 403 from sys/capabilities-self): " + fix)
 	}
 	if errors.Is(err, target.ErrNoPrivilege) {

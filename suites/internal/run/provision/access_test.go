@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 func withToken(t *testing.T, c *api.Client, token string) *api.Client {
@@ -51,7 +52,7 @@ func TestLoadHasLeastPrivilege(t *testing.T) {
 		return secret
 	}
 	refused := func(c *api.Client, path string, data map[string]any) {
-		if _, err := c.Logical().WriteWithContext(t.Context(), path, data); !target.HasStatus(err, 403) && !target.HasStatus(err, 400) {
+		if _, err := c.Logical().WriteWithContext(t.Context(), path, data); !vaultclient.HasStatus(err, 403) && !vaultclient.HasStatus(err, 400) {
 			t.Errorf("%s: %v, want it refused", path, err)
 		}
 	}
@@ -94,7 +95,7 @@ func TestLoadHasLeastPrivilege(t *testing.T) {
 			t.Errorf("%s is left behind", path)
 		}
 	}
-	if _, err := withToken(t, c, child.Auth.ClientToken).Auth().Token().LookupSelfWithContext(t.Context()); !target.HasStatus(err, 403) {
+	if _, err := withToken(t, c, child.Auth.ClientToken).Auth().Token().LookupSelfWithContext(t.Context()); !vaultclient.HasStatus(err, 403) {
 		t.Errorf("a token of the load outlives it (%v)", err)
 	}
 }
@@ -207,7 +208,7 @@ func TestTheMountOfAnEarlierRunIsReplaced(t *testing.T) {
 		t.Errorf("Vault received %v (%v), want the mount deleted and recreated", v.done, err)
 	}
 	v = &leftoverMount{denied: true}
-	if err := mount(v); !target.HasStatus(err, http.StatusForbidden) || !strings.Contains(err.Error(), "vault secrets disable "+Name) || len(v.done) != 2 {
+	if err := mount(v); !vaultclient.Forbidden(err) || !strings.Contains(err.Error(), "vault secrets disable "+Name) || len(v.done) != 2 {
 		t.Errorf("without permission to unmount, after %v: %v", v.done, err)
 	}
 }
@@ -313,7 +314,7 @@ func TestTheShippedPolicyIsSufficient(t *testing.T) {
 	}
 	_, err = c.Logical().Read("secret/data/app")
 	for what, err := range map[string]error{"reading a secret": err, "unmounting another engine": c.Sys().Unmount("secret")} {
-		if !target.HasStatus(err, http.StatusForbidden) {
+		if !vaultclient.Forbidden(err) {
 			t.Errorf("%s: got %v, want HTTP 403", what, err)
 		}
 	}

@@ -52,7 +52,7 @@ func Connect(ctx context.Context, o conformance.Options) (clients run.Clients, e
 		}
 		clients.Power, clients.Outside = power, o.Outside
 		if o.Outside == "" {
-			clients.Outside, err = container.Outside(ctx, container.Options{})
+			clients.Outside, err = container.Outside(ctx)
 			if err != nil {
 				slog.Warn("cannot find the external test host of the kind cluster, so egress from Vault's pods is evaluated only from their NetworkPolicies", "reason", err.Error())
 			}
@@ -83,7 +83,7 @@ func KeyStoreOf(ctx context.Context, t *target.Target) (*secretmanager.Switch, e
 	if address == "" || t.SidecarContainer == "" {
 		return nil, refusal
 	}
-	server, err := container.Find(ctx, container.Options{})
+	server, err := container.Find(ctx)
 	if err != nil || server.Address != address {
 		return nil, fmt.Errorf("%w: %w", refusal, cmp.Or(err, errors.New("this Vault uses "+address)))
 	}
@@ -120,7 +120,7 @@ func custodyAdmin(ctx context.Context, url, kindCluster string) (*secretmanager.
 	if kindCluster == "" {
 		return nil, nil
 	}
-	endpoint, err := container.Find(ctx, container.Options{})
+	endpoint, err := container.Find(ctx)
 	if errors.Is(err, container.ErrNotRunning) {
 		return nil, nil
 	}

@@ -112,8 +112,7 @@ func fromVolume(ctx context.Context, t *target.Target, directory string) (*rehea
 		return nil, fmt.Errorf("the container %s does not mount the snapshots in %s: mount them there read-only, or pass a copy of one",
 			t.Container, directory)
 	}
-	command := kube.Command{Namespace: t.Namespace, Pod: active.Pod.Name, Container: t.Container, Args: []string{"ls", directory}}
-	listing, err := command.Output(ctx, t.Config, t.Client)
+	listing, err := t.ExecOutput(ctx, active.Pod.Name, "ls", directory)
 	if err != nil {
 		return nil, err
 	}
@@ -125,6 +124,7 @@ func fromVolume(ctx context.Context, t *target.Target, directory string) (*rehea
 		return rehearse.MissingArchive("file://"+directory, errNoBackup), nil
 	}
 	file := path.Join(directory, slices.Max(names)) // the names sort by time
-	command.Args = []string{"cat", file}
-	return rehearse.ReceiveArchive("file://"+file, func(w io.Writer) error { return command.Run(ctx, t.Config, t.Client, w) })
+	return rehearse.ReceiveArchive("file://"+file, func(w io.Writer) error {
+		return t.Exec(ctx, active.Pod.Name, nil, w, "cat", file)
+	})
 }

@@ -39,7 +39,7 @@ func (g *gate) addBlockedDrains() {
 	add := func(cause string, o manifest.Object, problem, fix string) {
 		findings = append(findings, report.Finding{
 			Cause: cause, Object: o.GetKind() + " " + o.GetName(), Observed: []string{o.Position() + ": " + problem},
-			Advice: &report.Advice{Problem: "a PodDisruptionBudget blocks the upgrade of the node pool", Mend: fix},
+			Advice: &report.Advice{Problem: "a PodDisruptionBudget blocks the upgrade of the node pool", Fix: fix},
 		})
 	}
 	for _, o := range objects {

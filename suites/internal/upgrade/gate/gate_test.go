@@ -165,7 +165,7 @@ func TestAnObservedChangeIsNotListedAsUnchecked(t *testing.T) {
 			}
 			result := vault.gate(t.Context(), Options{})
 			findings, unchecked, _ := strings.Cut(summary(t, result), "Not checked:")
-			g.Expect(findings).To(ContainSubstring(change.Mend[1:]))
+			g.Expect(findings).To(ContainSubstring(change.Fix[1:]))
 			g.Expect(unchecked).NotTo(ContainSubstring(change.Title))
 			g.Expect(result.Answer() == upgrade.No).To(Equal(blocks))
 		})

@@ -110,7 +110,7 @@ func (g *gate) addLintFinding(f lint.Finding) {
 	}
 	cause := g.causeOf(f)
 	cause.Observed, cause.BlockedBy = []string{observed}, ""
-	cause.Advice = &report.Advice{Problem: f.Problem, Mend: f.Fix}
+	cause.Advice = &report.Advice{Problem: f.Problem, Fix: f.Fix}
 	if f.Problem == "" {
 		cause.Advice.Problem = "the change of the manifests introduces a warning"
 	}

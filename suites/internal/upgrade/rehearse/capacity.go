@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -58,7 +57,7 @@ func measureData(ctx context.Context, t *target.Target, pod string) (int64, erro
 	// lost+found, but still prints the total.
 	const script = `cd "$1" || exit; data=.; [ -f vault.db ] && data="vault.db raft"; du -skcH $data 2> /dev/null | tail -n 1`
 	args := []string{"sh", "-c", script, "sh", dir}
-	out, err := kube.Command{Namespace: t.Namespace, Pod: pod, Container: t.Container, Args: args}.Output(ctx, t.Config, t.Client)
+	out, err := t.ExecOutput(ctx, pod, args...)
 	if err != nil {
 		return 0, err
 	}

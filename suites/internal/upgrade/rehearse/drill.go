@@ -101,7 +101,7 @@ func (b *Backup) ageChecks() []report.Check {
 		c.Status, c.Reason = report.Failed, fmt.Sprintf("it is %s old, and the limit is %s", seconds(math.Ceil(b.AgeSeconds)), limit)
 		c.Advice = &report.Advice{
 			Problem: "the backup is outdated, so a recovery would lose all later writes",
-			Mend:    "repair the job that takes the backups, or set --max-age to the period that you can afford to lose",
+			Fix:     "repair the job that takes the backups, or set --max-age to the period that you can afford to lose",
 		}
 	}
 	return []report.Check{c}

@@ -93,7 +93,7 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 	if p.scheduling, err = isolation.Scheduling(ctx, t); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCluster, err)
 	}
-	labels := map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: p.name, roleLabel: "namespace", "pod-security.kubernetes.io/enforce": level}
+	labels := map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: p.name, roleLabel: "namespace", "pod-security.kubernetes.io/enforce": level}
 	if inSandbox { // keeps the cluster's egress closed while the copy exists, and removes it with the sandbox
 		labels[target.SandboxLabel] = t.Namespace
 	}
@@ -161,7 +161,7 @@ func (p *rehearsalNamespace) takeClaim(ctx context.Context) (err error) {
 
 func (p *rehearsalNamespace) meta(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: name, Namespace: p.name, Labels: map[string]string{
-		target.ManagedBy: target.ManagedByValue, target.RunLabel: p.name, roleLabel: name,
+		kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: p.name, roleLabel: name,
 	}}
 }
 

@@ -18,20 +18,20 @@ import (
 var (
 	probeFails = report.Advice{
 		Problem: "requests that work today fail, or get another result, on the new version",
-		Mend: "look up the error in the release notes, and change the role, policy or value that the probe used, " +
+		Fix: "look up the error in the release notes, and change the role, policy or value that the probe used, " +
 			"or choose another version. If no client sends such a request, accept the finding",
 	}
 	newVersionFails = report.Advice{
 		Problem: "the new version fails on a copy of this Vault",
-		Mend:    "correct the cause or choose another version, and rehearse again",
+		Fix:     "correct the cause or choose another version, and rehearse again",
 	}
 	rollbackFails = report.Advice{
 		Problem: "the rollback failed on a copy",
-		Mend:    "correct the cause and rehearse again, because a snapshot is the only way to revert an upgrade",
+		Fix:     "correct the cause and rehearse again, because a snapshot is the only way to revert an upgrade",
 	}
 	restoreFails = report.Advice{
 		Problem: "Vault cannot be recovered from the backup",
-		Mend:    "correct the cause, and repeat the drill with a new backup or the matching keys",
+		Fix:     "correct the cause, and repeat the drill with a new backup or the matching keys",
 	}
 )
 

@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/base/egress"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 )
@@ -39,7 +38,7 @@ type sealAccess struct {
 // readSealAccess reads the seal's credentials from a running pod, which has them whatever their source is.
 func readSealAccess(ctx context.Context, t *target.Target, pod *corev1.Pod, kind string, opts Options) (*sealAccess, error) {
 	run := func(args ...string) (string, error) {
-		return kube.Command{Namespace: t.Namespace, Pod: pod.Name, Container: t.Container, Args: args}.Output(ctx, t.Config, t.Client)
+		return t.ExecOutput(ctx, pod.Name, args...)
 	}
 	config, err := t.ConfigFiles(ctx)
 	if err != nil {
@@ -50,8 +49,7 @@ func readSealAccess(ctx context.Context, t *target.Target, pod *corev1.Pod, kind
 		file:      func(path string) (string, error) { return run("cat", "--", path) },
 		variables: func(names ...string) (map[string]string, error) { return readVariables(run, names) },
 		exec: func(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error {
-			command := kube.Command{Namespace: t.Namespace, Pod: pod.Name, Container: t.Container, Args: args, Stdin: stdin}
-			return command.Run(ctx, t.Config, t.Client, stdout)
+			return t.Exec(ctx, pod.Name, stdin, stdout, args...)
 		},
 	}
 	if opts.SealSecret != "" {

@@ -41,6 +41,6 @@ func rootProbesCheck(omitted Unread) report.Check {
 			omitted.Why+". To proceed without it, add the check "+upgrade.RehearseKeysID+" to the accepted findings (--accepted)")
 	}
 	c := upgrade.Proof(upgrade.RehearseKeysID, assertion, []Hit{{Where: omitted.Part, What: omitted.Why}}, "")
-	c.Advice = &report.Advice{Problem: "most probes were omitted", Mend: "supply the recovery keys"}
+	c.Advice = &report.Advice{Problem: "most probes were omitted", Fix: "supply the recovery keys"}
 	return c
 }

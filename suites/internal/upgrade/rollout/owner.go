@@ -14,7 +14,6 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -75,9 +74,9 @@ func findOwner(ctx context.Context, client dynamic.Interface, live *appsv1.State
 	switch {
 	case len(found) > 0:
 		return found[max(0, slices.IndexFunc(found, func(o owner) bool { return o.kind == selfHealing }))]
-	case live.Labels[target.ManagedBy] == target.ManagedByValue:
+	case live.Labels[kube.ManagedByLabel] == kube.ManagedBy:
 		return owner{kind: ownStack, name: "the manifests of `vaultproof up`"}
-	case live.Labels[target.ManagedBy] == "Helm" || live.Annotations[helmRelease] != "":
+	case live.Labels[kube.ManagedByLabel] == "Helm" || live.Annotations[helmRelease] != "":
 		return owner{helm: true, name: oneLine("Helm release " + cmp.Or(live.Annotations[helmRelease], live.Labels[instanceLabel], live.Name))}
 	}
 	return owner{name: "the tool that deploys StatefulSet " + live.Name}

@@ -54,8 +54,6 @@ type Options struct {
 	Snapshot, Artifacts string
 	// Disposable omits the default snapshot, for the Vault on the kind cluster.
 	Disposable bool
-	// Kubeconfig and Context select the cluster in printed commands. An empty Context means the current one.
-	Kubeconfig, Context string
 	// Logf prints a line of progress.
 	Logf func(format string, args ...any)
 }
@@ -96,7 +94,7 @@ func Run(ctx context.Context, v *measure.Vault, opts Options) (*Result, error) {
 	r := &Result{step: "run", started: time.Now(), From: checked.From, To: checked.To, Image: checked.Image, Answer: upgrade.Go, Check: checked}
 	r.Accepted = checked.AcceptedFindings()
 	if opts.DryRun {
-		r.DryRun = &Plan{Context: opts.Context, Server: v.Config.Host, Namespace: v.Namespace, StatefulSet: v.StatefulSet}
+		r.DryRun = &Plan{Context: v.Target.Cluster.Context, Server: v.Config.Host, Namespace: v.Namespace, StatefulSet: v.StatefulSet}
 	}
 	if answer := checked.Answer(); answer != upgrade.Go {
 		r.Object(answer, "upgrade check returned "+strings.ToUpper(string(answer))+": "+objections(checked))
@@ -256,10 +254,10 @@ func prepare(ctx context.Context, v *measure.Vault, r *Result, s *set, opts Opti
 		opts.Logf("this upgrade changes StatefulSet %s directly: %s", v.StatefulSet, warning)
 	}
 	// Read this while Vault is healthy. It may not be when a rollback is needed.
-	if u.back, err = runbook.Of(ctx, v.Target, u.old, opts.Kubeconfig); err != nil {
+	if u.back, err = runbook.Of(ctx, v.Target, u.old, v.Target.Cluster.Kubeconfig); err != nil {
 		return nil, err
 	}
-	u.back.Context = opts.Context
+	u.back.Context = v.Target.Cluster.Context
 	return u, nil
 }
 

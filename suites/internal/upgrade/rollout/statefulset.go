@@ -41,17 +41,9 @@ type set struct {
 	readOnly bool
 }
 
-func getSet(ctx context.Context, t *target.Target) (*appsv1.StatefulSet, error) {
-	live, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)
-	}
-	return live, nil
-}
-
 // readSet reads the StatefulSet, and its owner with the dynamic client.
 func readSet(ctx context.Context, t *target.Target, owners dynamic.Interface) (*set, error) {
-	live, err := getSet(ctx, t)
+	live, err := t.ReadStatefulSet(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +108,7 @@ var errReverted = errors.New("another tool or controller changed the StatefulSet
 
 // verify returns errReverted unless a deleted pod gets the new image, and Kubernetes deletes no pod itself.
 func (s *set) verify(ctx context.Context) error {
-	live, err := getSet(ctx, s.t)
+	live, err := s.t.ReadStatefulSet(ctx)
 	if err != nil {
 		return err
 	}

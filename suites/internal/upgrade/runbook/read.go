@@ -17,9 +17,9 @@ import (
 
 // Of reads the details that the commands need from a running Vault. image is the image to roll back to.
 func Of(ctx context.Context, t *target.Target, image, kubeconfig string) (v Vault, err error) {
-	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
+	set, err := t.ReadStatefulSet(ctx)
 	if err != nil {
-		return v, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)
+		return v, err
 	}
 	namespace, err := t.Client.CoreV1().Namespaces().Get(ctx, t.Namespace, metav1.GetOptions{})
 	if err != nil && !apierrors.IsForbidden(err) {
