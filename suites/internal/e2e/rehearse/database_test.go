@@ -38,11 +38,7 @@ type database struct {
 // startDatabase runs PostgreSQL next to the key service, so that a policy for the whole namespace would allow both.
 func startDatabase(t *testing.T, vault *target.Target, namespace string) *database {
 	t.Helper()
-	builder := kindenv.Environment(t).Builder()
-	builder.Omit = []string{images.ProberRef, images.TenantAppRef, images.KindVaultRef} // leaves PostgreSQL
-	set, err := builder.Tenants(t.Context(), kindenv.Mode(t))
-	harness.Must(t, err)
-	harness.Must(t, kindenv.Nodes(t).LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
+	harness.Must(t, kindenv.Environment(t).LoadPostgreSQL(t.Context()))
 
 	db, pods := &database{vault: vault, password: rand.Text()}, vault.Client.CoreV1().Pods(namespace)
 	db.pod, err = pods.Create(t.Context(), &corev1.Pod{Name: "postgres", Spec: corev1.PodSpec{
