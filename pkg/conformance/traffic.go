@@ -46,7 +46,7 @@ type Load interface {
 	Ops() []history.Op
 	// Operations returns the completed operations of every kind and route, in order of completion for each route.
 	Operations() []probe.Operation
-	// Latencies returns the latencies before, during and after a fault, for every kind of operation and route.
+	// Latencies returns the latencies during a fault, for every kind of operation and route.
 	Latencies(span timeline.Span) []probe.Around
 	// DefaultClient returns the outages of that client between from and to.
 	DefaultClient(from, to time.Time) probe.ClientOutages

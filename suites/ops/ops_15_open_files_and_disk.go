@@ -74,8 +74,11 @@ var ops15 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault's open file limit is above 1024, and its data and audit log volumes have free space",
 	Source:    "vault operator diagnose, open file limit and disk usage checks",
-	Observe:   "in the Vault container, reads Max open files from /proc/PID/limits and runs df on the data directory (raft or file storage) and the audit log directories; fails at the thresholds of vault operator diagnose and at 85% of an emptyDir's sizeLimit or the ephemeral-storage limit, and warns earlier about disk space, inodes, open files, memory, a live heap above 70% of GOMEMLIMIT (from sys/metrics on the active pod), and an audit file whose growth will fill its volume within 30 days",
-	Timeout:   conformance.DefaultTimeout + heapTimeout,
+	Observe: "in the Vault container, reads Max open files from /proc/PID/limits and runs df on the data directory (raft or file storage) and the audit log directories; fails at the thresholds of vault operator diagnose and at 85% of an emptyDir's sizeLimit or the ephemeral-storage limit, and warns earlier about disk space, inodes, open files, memory, a live heap above 70% of GOMEMLIMIT (from sys/metrics on the active pod), and an audit file whose growth will fill its volume within 30 days. " +
+		"A volume on the node's shared disk gets its warning at 90%. A volume's growth is projected only for an audit " +
+		"file that is not rotated. Kubernetes keeps only a container's last exit, and nothing of a deleted pod, so " +
+		"earlier OOM kills are missed",
+	Timeout: conformance.DefaultTimeout + heapTimeout,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Vault is low on file descriptors or disk space",

@@ -49,7 +49,9 @@ var ops22 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no certificate that a pod presents is overdue for renewal, and no license expires within a month",
 	Source:    "vault operator diagnose, certificate and license checks",
-	Observe:   "reads notBefore and notAfter of the certificates that each pod presents to its clients, its seal and its storage, and sys/license/status on Vault Enterprise; warns 30 days before a certificate expires, and 90 days before its CA or the license does; also warns about a release line that no longer gets security fixes",
+	Observe: "reads notBefore and notAfter of the certificates that each pod presents to its clients, its seal and its storage, and sys/license/status on Vault Enterprise; warns 30 days before a certificate expires, and 90 days before its CA or the license does; also warns about a release line that no longer gets security fixes. " +
+		"A certificate that a controller renews gets its warning only in the last quarter of its lifetime. Of a CA " +
+		"bundle, only the certificate that expires last counts",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A certificate or license is about to expire",

@@ -12,7 +12,9 @@ var ops25 = conformance.Check{
 	Gate:      conformance.GateAlways,
 	Assertion: "the API server would admit a new pod from the current pod template",
 	Source:    "Kubernetes documentation, Pod Security Admission and Resource Quotas: a new restriction does not affect pods that already run",
-	Observe:   "sends the unmodified pod template through admission with a server-side dry run, which creates nothing; evaluates ResourceQuotas without the pod that is replaced",
+	Observe: "sends the unmodified pod template through admission with a server-side dry run, which creates nothing; evaluates ResourceQuotas without the pod that is replaced. " +
+		"The dry run is sent as the kubeconfig user, so a policy can decide differently for the StatefulSet " +
+		"controller",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The API server would reject a new Vault pod",

@@ -21,7 +21,8 @@ var ops26 = conformance.Check{
 	Assertion: "a pod that loses its volume can get a new one and join the Raft cluster through retry_join",
 	Source:    "devantler-tech/platform#1985: new followers never joined; hashicorp/vault#28626: an empty volume is how corrupt storage is replaced",
 	Observe: "follows each retry_join address through the Services to Vault's pods, and verifies its port, scheme, CA and server name against their listener; looks up the StorageClass of the volumeClaimTemplates. " +
-		"A configuration without retry_join is a warning, and the check is then not applicable",
+		"A configuration without retry_join is a warning, and the check is then not applicable. " +
+		"The check opens no connection between pods",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A pod with an empty volume could not join the cluster",

@@ -25,7 +25,9 @@ var ops30 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the secrets that External Secrets and the Vault Secrets Operator sync from this Vault are in sync",
 	Source:    "hashicorp/vault-secrets-operator#840 and #123: the operator stayed broken after Vault was back",
-	Observe:   "reads the status of each SecretStore, ClusterSecretStore and VaultAuth whose address is this Vault, and of the objects that use them; reads no Secret",
+	Observe: "reads the status of each SecretStore, ClusterSecretStore and VaultAuth whose address is this Vault, and of the objects that use them; reads no Secret. " +
+		"An ExternalSecret with a sourceRef is ignored. After a disruption, a store that cannot be tested with a " +
+		"temporary copy, or by a secret's own refresh, gets a warning. At most 25 stores get a copy",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Secrets are no longer synced from Vault",

@@ -38,7 +38,11 @@ var res10 = conformance.Check{
 	Source: "raft: an acknowledged write is stored on a majority of servers",
 	Observe: "history of all client operations, saved before it is evaluated; " +
 		"final state of every key and journal; linearizability check (Porcupine); " +
-		"cluster_id, raft index and term of each pod",
+		"cluster_id, raft index and term of each pod. " +
+		"A run without load or a complete final state is inconclusive. A frozen leader may serve stale reads for 3 " +
+		"seconds after it resumes, which Vault cannot prevent. Transit and ssh operations are evaluated only if the " +
+		"token can mount those engines. If standbys serve reads, as in Vault Enterprise and OpenBao 2.5 or later, " +
+		"only the active pod's reads and the final lookups count. On a performance secondary, only those lookups do",
 	Timeout:  finalTimeout + evaluationTimeout + trial.HealthyTimeout + time.Minute,
 	Last:     true,
 	Duration: 7 * time.Second,
