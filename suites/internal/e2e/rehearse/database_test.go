@@ -41,6 +41,7 @@ func startDatabase(t *testing.T, vault *target.Target, namespace string) *databa
 	harness.Must(t, kindenv.Environment(t).LoadPostgreSQL(t.Context()))
 
 	db, pods := &database{vault: vault, password: rand.Text()}, vault.Client.CoreV1().Pods(namespace)
+	var err error
 	db.pod, err = pods.Create(t.Context(), &corev1.Pod{Name: "postgres", Spec: corev1.PodSpec{
 		NodeSelector: map[string]string{"vaultproof.dev/role": "services"},
 		Containers: []corev1.Container{{
