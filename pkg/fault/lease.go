@@ -33,7 +33,7 @@ const (
 var ErrClaimed = errors.New("another run is testing this Vault")
 
 // errCannotListLeases means that claims cannot be evaluated, because listing Leases is forbidden.
-var errCannotListLeases = errors.New("permission to list Leases is missing")
+var errCannotListLeases = errors.New("permission to list Leases is missing: apply the roles of `vaultproof setup`")
 
 // errLeaseExpired means that a claim was not renewed in time.
 var errLeaseExpired = errors.New("this run did not renew its Lease in time, possibly because its machine was suspended: " +
@@ -96,9 +96,6 @@ func (e *Env) takeOver(ctx context.Context) error {
 	claims, err := others.claims(ctx)
 	if err != nil {
 		return err
-	}
-	if others.denied {
-		return errCannotListLeases
 	}
 	for _, lease := range claims {
 		if lease.Namespace != e.Namespace || lease.Name != claimName {

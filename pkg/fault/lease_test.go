@@ -220,7 +220,7 @@ func TestNamespacesOfDeadRunsAreDeleted(t *testing.T) {
 	})
 }
 
-func TestEverythingIsUndoneWithoutLeasePermissions(t *testing.T) {
+func TestOtherRunsAreLeftAloneWithoutLeasePermissions(t *testing.T) {
 	for _, verb := range []string{"create", "list"} {
 		left, chaosLeft := leftoversOf(t, "r1")
 		client := fake.NewClientset(left...)
@@ -238,8 +238,25 @@ func TestEverythingIsUndoneWithoutLeasePermissions(t *testing.T) {
 			continue
 		}
 		chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(chaosLeft).Build()
-		if done, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), t.TempDir()); err != nil || len(done.Removed) != 6 {
-			t.Errorf("undid %v (%v), want all six", done.Removed, err)
+		done, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), t.TempDir())
+		if len(done.Removed) > 0 {
+			t.Errorf("undid %v of a run that may be alive", done.Removed)
 		}
+		const want = "determining whether run r1 is still running: "
+		if err == nil || err.Error() != want+errCannotListLeases.Error() {
+			t.Errorf("got the error %v, want one that names the run and the permission", err)
+		}
+	}
+}
+
+func TestRecoveryWithoutLeftoversNeedsNoLeases(t *testing.T) {
+	client := fake.NewClientset()
+	client.PrependReactor("list", "leases", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "leases"}, "", nil)
+	})
+	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
+	_, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), t.TempDir())
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -26,7 +27,6 @@ var expiredLeases sync.Map
 type runs struct {
 	client kubernetes.Interface
 	known  map[string]time.Time // expiry times that watch has observed
-	denied bool                 // Leases may not be listed
 }
 
 // alive returns when a run's claim expires unless it is renewed, or the zero time if the run is dead. It can block
@@ -43,17 +43,11 @@ func (r *runs) alive(ctx context.Context, run string) (until time.Time, err erro
 	return until, nil
 }
 
-// claims returns the Leases of all runs, or none if listing them is forbidden.
+// claims returns the Leases of all runs, or errCannotListLeases.
 func (r *runs) claims(ctx context.Context) ([]coordinationv1.Lease, error) {
-	if r.denied {
-		return nil, nil
-	}
 	list, err := r.client.CoordinationV1().Leases("").List(ctx, metav1.ListOptions{LabelSelector: leftovers})
 	if apierrors.IsForbidden(err) {
-		r.denied = true
-		slog.Warn("cannot distinguish live runs from dead ones, so the changes of all runs are undone: grant permission to list Leases",
-			"why", err.Error())
-		return nil, nil
+		return nil, errCannotListLeases
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listing the Leases of runs: %w", err)
@@ -185,6 +179,9 @@ func dropClaim(ctx context.Context, client kubernetes.Interface, lease *coordina
 // anyAlive reports whether any run is alive, or may be.
 func (r *recovery) anyAlive(ctx context.Context) bool {
 	err := r.runs.watch(ctx)
+	if errors.Is(err, errCannotListLeases) {
+		return true // only a leftover makes that a failure
+	}
 	r.fail(err)
 	for _, until := range r.runs.known {
 		if !until.IsZero() {
@@ -200,6 +197,9 @@ func (r *recovery) keepsObjectsOf(ctx context.Context, run string) bool {
 		return false
 	}
 	until, err := r.runs.alive(ctx, run)
+	if errors.Is(err, errCannotListLeases) && errors.Is(errors.Join(r.errs...), errCannotListLeases) {
+		return true // one report is enough
+	}
 	r.fail(err)
 	return !until.IsZero() || err != nil
 }
@@ -207,7 +207,7 @@ func (r *recovery) keepsObjectsOf(ctx context.Context, run string) bool {
 // sweepClaims deletes the claims of dead runs. It runs last, so that an interrupted recovery leaves them for the next.
 func (r *recovery) sweepClaims(ctx context.Context) error {
 	claims, err := r.runs.claims(ctx)
-	if err != nil {
+	if err != nil && !errors.Is(err, errCannotListLeases) {
 		return err
 	}
 	for _, lease := range claims {

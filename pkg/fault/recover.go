@@ -350,9 +350,6 @@ func (r *recovery) deleted(ref Ref, err error) {
 // it cannot determine which runs are alive, and deletes nothing.
 func RecoverNamespaces(ctx context.Context, client kubernetes.Interface, prefix string) error {
 	r := &recovery{client: client, runs: &runs{client: client}}
-	if _, err := r.runs.claims(ctx); err != nil || r.runs.denied {
-		return err
-	}
 	r.fail(r.sweepNamespaces(ctx, prefix))
 	return errors.Join(r.errs...)
 }
