@@ -86,9 +86,6 @@ func (u *suite) inspect(ctx context.Context, opts conformance.Options) (_ Plan, 
 	}
 	pl.setSelection(running)
 	p := pl.preview()
-	if err := s.checkToken(ctx); err != nil {
-		p.Notes = append(p.Notes, "The run would stop before any disruption, because "+err.Error()+".")
-	}
 	s.addPreflight(ctx, &p)
 	if note := s.refusalNote(ctx, p); note != "" {
 		p.Notes = append(p.Notes, note)

@@ -19,12 +19,19 @@ func (p Plan) hasFaults() bool {
 	return slices.ContainsFunc(p.Disruptions, func(d Disruption) bool { return isChaos(d.Check) })
 }
 
-// addPreflight adds to the plan of a dry run what would keep the run from injecting its faults.
+// addPreflight adds to the plan what would keep the run from injecting its faults. Only a dry run looks beyond the token.
 func (in *inspector) addPreflight(ctx context.Context, p *Plan) {
+	badToken := in.checkToken(ctx)
+	if badToken != nil {
+		p.Notes = append(p.Notes, "The run would stop before any disruption, because "+badToken.Error()+".")
+	}
 	if !in.plan.opts.DryRun || !p.hasFaults() {
 		return
 	}
 	found := in.missingPermissions(ctx, in.plan.unsealsItself() && withoutStandby(in.plan.traits) != "")
+	if badToken != nil && in.vault.target.HasAdminToken() { // a dry run without any token only shows the plan
+		found.Blockers = append(found.Blockers, badToken.Error())
+	}
 	found.Add(preflight.Network(ctx, in.vault.target, in.plan.traits))
 	if in.plan.unsealsItself() {
 		keys, err := in.vault.target.KeyHolder()

@@ -30,6 +30,11 @@ func dryRunWithObstacles(t *testing.T, term *terminal, _ *reference.Vault) {
 	g, dryRun := NewWithT(t), term.prepare(failoverPage.steps(t), 2)[0]
 	g.Expect(term.run(dryRun)).NotTo(MatchRegexp(`lacks\s+permissions|Cannot\s+verify|is\s+blocked`))
 
+	term.run("echo hvs.CAESIExpiredExpiredExpiredExpired > expired.token")
+	expired := term.command(strings.Replace(dryRun, "failover.token", "expired.token", 1)).Run()
+	g.Expect(expired.ExitCode()).To(Equal(report.ExitCode(report.Infrastructure)))
+	g.Expect(unwrap(expired.Output())).To(ContainSubstring("the token is invalid or expired"))
+
 	setClientPort := func(port string) {
 		term.run(`kubectl patch networkpolicy vault -n NAMESPACE --type json ` +
 			`-p '[{"op": "replace", "path": "/spec/ingress/1/ports/0/port", "value": ` + port + `}]'`)
