@@ -16,7 +16,7 @@ import (
 )
 
 // createToken is the fix for every problem with a token file.
-const createToken = "create it with `vault print token > FILE`"
+const createToken = "create it with `vault token create -policy POLICY -field token > FILE`"
 
 // adminToken is the key of the token file in [Target.Found] and [Target.Unseen], and unsealKeys that of the key file.
 const (

@@ -48,7 +48,7 @@ JUnit and evidence apply too.`,
 	}
 	cmd := &cobra.Command{}
 	flags := cmd.Flags()
-	flags.StringVar(&d.keysFile, "keys-file", "", "`FILE` with the unseal or recovery keys (default: the key store, or sharesFile of --target)")
+	flags.StringVar(&d.keysFile, "keys-file", "", "`FILE` with one unseal or recovery key per line (default: the key store, or sharesFile of --target)")
 	durationVar(flags, &d.opts.Rehearsal.MaxAge, "max-age", 0, "maximum age of the backup (default: backup.maxAge of --target, or 48h)")
 	flags.StringVar(&d.junit, "junit", "", "write the results as JUnit XML to `FILE`")
 	d.manifests.addTo(cmd, "take Vault's configuration from the rendered manifests in `PATH`, and run the drill on kind")

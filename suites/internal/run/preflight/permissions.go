@@ -24,7 +24,8 @@ const loadPart = "load"
 
 // lacks describes the missing permissions of one file in deploy/access.
 func lacks(who, file string, missing []string, blocks bool) Result {
-	problem := fmt.Sprintf("%s lacks permissions (%s): grant them with deploy/access/%s", who, strings.Join(missing, "; "), file)
+	problem := fmt.Sprintf("%s lacks permissions (%s): grant them with `vaultproof setup failover`, or deploy/access/%s",
+		who, strings.Join(missing, "; "), file)
 	switch {
 	case len(missing) == 0:
 		return Result{}

@@ -291,7 +291,7 @@ func (p *Access) removeOnce(ctx context.Context, c *api.Client) error {
 // CheckToken verifies, without changing anything, that a token with the permissions that Load needs is available. An
 // unresponsive Vault is not an error here, because the checks report it.
 func CheckToken(ctx context.Context, t *target.Target) error {
-	const fix = "pass --token-file with a token that can create mounts, policies and token roles"
+	const fix = "pass --token-file with a token that has the policy of `vaultproof setup failover --policy`"
 	token, err := t.ProvisionerToken(ctx)
 	if err != nil {
 		return errors.New("the test load requires a Vault token: " + fix)
@@ -299,7 +299,7 @@ func CheckToken(ctx context.Context, t *target.Target) error {
 	clear(token)
 	err = t.WithProvisioner(ctx, func(c *api.Client) error { return target.Grants(ctx, c, "sys/mounts/"+Name, "update", "delete") })
 	if vaultclient.Forbidden(err) {
-		return errors.New("the token is invalid or expired, or lacks the default policy (HTTP 403 from sys/capabilities-self): " + fix)
+		return errors.New("the token is invalid or expired, or has the wrong policy (HTTP 403 from sys/capabilities-self): " + fix)
 	}
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return fmt.Errorf("%w: %s", err, fix)

@@ -131,7 +131,8 @@ func (a *Archive) openWith(o *original) error {
 	case o.seal != nil:
 		return nil
 	case len(o.unseal) < o.threshold:
-		return fmt.Errorf("it requires %d unseal keys, and got %d", o.threshold, len(o.unseal))
+		return fmt.Errorf("it requires %d unseal keys, and got %d: add the others to the keys file, one on each line",
+			o.threshold, len(o.unseal))
 	case a.source == nil && len(a.seal.RootKey.Sealed) > 0: // a Vault initialized before 1.3 stores no root key
 		var err error
 		a.source, err = migration.Inspect(a.data, o.unseal)

@@ -101,6 +101,9 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 		Name:        p.name,
 		Labels:      labels,
 		Annotations: map[string]string{"vaultproof.dev/until": until.UTC().Format(time.RFC3339)}}, metav1.CreateOptions{})
+	if apierrors.IsForbidden(err) {
+		err = fmt.Errorf("%w: %s", err, applyRoles)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: creating a namespace for the copies: %w", ErrCluster, err)
 	}
@@ -119,13 +122,15 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 	return p, nil
 }
 
+// applyRoles is the fix for a missing permission.
+const applyRoles = "apply the roles of `vaultproof setup gate` or `vaultproof setup drill`"
+
 // bindingTimeout is the time allowed for the API server to enforce a new RoleBinding.
 const bindingTimeout = 30 * time.Second
 
 // bindUser gives the kubeconfig user the permissions of a rehearsal in its namespace, unless the user has them. They
 // cannot be granted in advance, other than in all namespaces, because the name is random.
 func (p *rehearsalNamespace) bindUser(ctx context.Context) error {
-	const fix = "apply deploy/access/upgrade-rehearse.yaml"
 	needed := []target.Permission{
 		{Verb: "create", Group: "batch", Resource: "jobs", Namespace: p.name},
 		{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: p.name},
@@ -142,13 +147,13 @@ func (p *rehearsalNamespace) bindUser(ctx context.Context) error {
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: access.RehearsalRole},
 		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: self.Status.UserInfo.Username}},
 	}, metav1.CreateOptions{}); err != nil {
-		return fmt.Errorf("granting the kubeconfig user permissions there: %w: %s", err, fix)
+		return fmt.Errorf("granting the kubeconfig user permissions there: %w: %s", err, applyRoles)
 	}
 	if err := wait.PollUntilContextTimeout(ctx, 250*time.Millisecond, bindingTimeout, true, func(ctx context.Context) (bool, error) {
 		missing, err := p.t.Missing(ctx, needed)
 		return len(missing) == 0, err
 	}); err != nil {
-		return fmt.Errorf("waiting for ClusterRole %s to allow Jobs and exec: %w: %s", access.RehearsalRole, err, fix)
+		return fmt.Errorf("waiting for ClusterRole %s to allow Jobs and exec: %w: %s", access.RehearsalRole, err, applyRoles)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func TestTheUserIsBoundInTheNamespace(t *testing.T) {
 	}{
 		"an administrator":      {admin: true},
 		"the shipped role":      {bound: "ci"},
-		"no permission to bind": {denied: true, want: "forbidden: apply deploy/access/upgrade-rehearse.yaml"},
+		"no permission to bind": {denied: true, want: "forbidden: " + applyRoles},
 		"no such role":          {noRole: true, bound: "ci", want: "waiting for ClusterRole vaultproof-rehearsal"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
