@@ -118,7 +118,8 @@ func despiteReexec(ctx context.Context, request func() error) error {
 	if !errors.As(err, &failed) || failed.Timeout() {
 		return err
 	}
-	if timeline.Sleep(ctx, reexecDuration) != nil {
+	interrupted := timeline.Sleep(ctx, reexecDuration)
+	if interrupted != nil {
 		return err
 	}
 	return request()
