@@ -34,7 +34,9 @@ var iso11 = conformance.Check{
 		"by value for the keys and tokens that the run has, and by shape for others. It never prints, stores or uses what it finds. " +
 		"It only warns about a key that may belong to another Vault or has a vague name, a root token by shape (it may be revoked), a known token that is not a root token, and the Secrets of vaultproof's own runs. " +
 		"Unseal keys in the Secret of an unsealer are a warning too, but complete init output fails, because no unsealer needs the root token. " +
-		"Every run with restarts or faults also searches before and after them, and watches the namespaces of Vault and its unsealer for secrets that appear in between",
+		"Every run with restarts or faults also searches before and after them, and watches the namespaces of Vault and its unsealer for secrets that appear in between. " +
+		"It reads up to 20,000 objects of each kind in Vault's namespace. Elsewhere, it stops after a few seconds for " +
+		"each kind, and reports its coverage",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's keys or a root token are stored in the cluster",

@@ -34,7 +34,8 @@ var iso12 = conformance.Check{
 		"A narrower wildcard is a warning, as are an oidc role without bound claims, whose provider may limit its users, and a CA without allowed names, which may exist only for this role. " +
 		"Policies are equivalent to root if they can write policies, auth roles or identities, create tokens with any policy, or use sudo on all of sys/. " +
 		"A rule with parameter constraints or a required approval is only a warning, as is an unparsable policy or access to all secrets: of any one secrets engine if the role accepts any client, and otherwise of every KV engine. " +
-		"Policies from identity entities and groups, templated paths, login MFA and other auth methods are not evaluated",
+		"Policies from identity entities and groups, templated paths, login MFA and other auth methods are not evaluated. " +
+		"On Vault Enterprise and OpenBao, it reads up to 50 child namespaces, three levels deep",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Any client can log in with permissions equivalent to root",

@@ -31,7 +31,10 @@ var ops08 = conformance.Check{
 	Source:    "bank-vaults operator_client.go:352,365,369 (keys in logs at debug level)",
 	Observe: "reads the log level from the arguments and environment of both containers, Vault's configuration files and sys/config/state/sanitized; scans the current and previous logs of all containers in Vault's namespace, and of the unsealer in any namespace: " +
 		"by value for the keys and tokens that the run has, in all encodings and with a positive control, and by format and context for other unseal keys, recovery keys and tokens. " +
-		"Every run with restarts or faults also follows the logs during them, because a log is deleted with its pod. The check does not change the log level of a running stack; the sidecar's own tests cover its debug output",
+		"Every run with restarts or faults also follows the logs during them, because a log is deleted with its pod. The check does not change the log level of a running stack; the sidecar's own tests cover its debug output. " +
+		"Logs are read for at most 45 seconds: all of Vault's and its unsealer's, and a sample of the others. Besides " +
+		"Vault and its unsealer, 20 containers are followed at a time. The others are read when they exit or the run " +
+		"ends",
 	Duration: 6 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
