@@ -29,6 +29,8 @@ func TestEveryImageThatIsNamedIsPublished(t *testing.T) {
 	// These are used only on the kind cluster's machine, or in a pipeline.
 	elsewhere := []string{
 		kube.OfficialName(SecretManagerRef), kube.OfficialName(NodeRef), "golang:1.27", "checkout:test", "orders:test",
+		// The recipes are examples, for which users choose their own images.
+		"rsyslog:8", "rclone/rclone:1.73.3",
 	}
 	found := map[string]bool{}
 	for _, tree := range []string{"..", "../../pkg", "../../suites"} {
