@@ -83,6 +83,7 @@ var _ = conformance.Assert(ops03, conformance.Conformance, func(ctx ginkgo.SpecC
 
 // keyAccessLogs correlates the key store's access log with the sidecar logs.
 type keyAccessLogs struct {
+	project       string // another project can have secrets of the same names
 	prefix        string // name prefix of this Vault's secrets
 	vault, runner string // principals, namespace/account
 	requested     time.Time
@@ -101,7 +102,7 @@ func readKeyAccessLogs(ctx context.Context, t *target.Target, seal sidecar.Seal,
 		return nil, err
 	}
 	j := &keyAccessLogs{
-		prefix: t.CustodyPrefix, requested: requested,
+		project: t.CustodyProject, prefix: t.CustodyPrefix, requested: requested,
 		vault:  t.Namespace + "/" + cmp.Or(template.Spec.ServiceAccountName, "default"),
 		runner: target.SystemNamespace + "/" + target.RunnerAccount,
 	}
@@ -141,7 +142,8 @@ func explainEveryKeyRead(seen *keyReads) OmegaMatcher {
 		var control bool
 		known := j.known()
 		for _, call := range j.calls {
-			if call.Method != access || !strings.HasPrefix(call.Secret, j.prefix+"-"+target.ShareSecret) {
+			isKey := call.Project == j.project && strings.HasPrefix(call.Secret, j.prefix+"-"+target.ShareSecret)
+			if call.Method != access || !isKey {
 				continue
 			}
 			if call.Code != "OK" {

@@ -67,6 +67,8 @@ func TestKeyReadsMustBeExplained(t *testing.T) {
 	at := func(minute, second int) time.Time {
 		return noon.Add(time.Duration(minute)*time.Minute + time.Duration(second)*time.Second)
 	}
+	elsewhere := read(at(30, 0), share, "other/vault", "OK")
+	elsewhere.Project = "other"
 	drills := []span{{from: at(40, 0), to: at(41, 0)}}
 	for name, c := range map[string]struct {
 		calls []fault.CustodyCall
@@ -80,6 +82,7 @@ func TestKeyReadsMustBeExplained(t *testing.T) {
 		"after a restore drill":         {[]fault.CustodyCall{read(at(42, 0), share, sa, "OK"), own}, "no restore drill was running"},
 		"refused":                       {[]fault.CustodyCall{read(at(30, 0), share, "default/default", "PermissionDenied"), own}, ""},
 		"of another secret":             {[]fault.CustodyCall{read(at(30, 0), "vault-provisioner-token", sa, "OK"), own}, ""},
+		"in another project":            {[]fault.CustodyCall{elsewhere, own}, ""},
 		"without an unseal":             {[]fault.CustodyCall{read(at(30, 0), share, sa, "OK"), own}, "a read of vault-unseal-share-1 by vault/vault at 2026-01-02T12:30:00Z, when the sidecar logs show no sealed Vault pod"},
 		"soon after an unseal":          {[]fault.CustodyCall{read(at(10, 40), share, sa, "OK"), own}, "when the sidecar logs show no sealed Vault pod"},
 		"by another account":            {[]fault.CustodyCall{read(at(10, 20), share, "default/default", "OK"), own}, `by "default/default" at`},

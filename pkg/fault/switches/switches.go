@@ -49,6 +49,7 @@ type CustodyFault struct {
 type CustodyCall struct {
 	At        time.Time
 	Method    string // AccessSecretVersion
+	Project   string // of the secret
 	Secret    string // id
 	Principal string // namespace/service account of the caller
 	Code      string // gRPC status: OK, PermissionDenied…
