@@ -3,12 +3,18 @@
 package size
 
 import (
+	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/upgradetest"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
@@ -19,8 +25,9 @@ func BenchmarkJobs(b *testing.B) {
 	for _, size := range slices.Backward(*sizes) { // the stack starts empty
 		b.Run(string(size), func(b *testing.B) {
 			cluster := newKindCluster(b.Context(), b)
-			closeKeyStore(cluster.prepare(b.Context(), stackVault, size))
-			for _, j := range jobsOn(b, cluster.version) {
+			vault := cluster.prepare(b.Context(), stackVault, size)
+			defer closeKeyStore(vault)
+			for _, j := range jobsOn(b, cluster.version, saveSnapshot(b, vault)) {
 				b.Run(j.name+"/command", j.command)
 				b.Run(j.name+"/library", func(b *testing.B) {
 					for b.Loop() {
@@ -47,9 +54,20 @@ func (j job) command(b *testing.B) {
 
 func artifacts(b *testing.B) string { return harness.Reports(b, b.Name()) }
 
+// saveSnapshot returns the path of a new backup. The stack on kind stores none.
+func saveSnapshot(b *testing.B, vault *target.Target) string {
+	file, err := os.Create(filepath.Join(b.TempDir(), "vault.snap"))
+	harness.Must(b, err)
+	harness.Must(b, vault.WithRoot(b.Context(), func(ctx context.Context, root *api.Client) error {
+		return root.Sys().RaftSnapshotWithContext(ctx, file)
+	}))
+	harness.Must(b, file.Close())
+	return file.Name()
+}
+
 // jobsOn returns the jobs for a stack of that version. The gate's copies get the same version, which takes the same
 // steps as a newer one.
-func jobsOn(b *testing.B, version string) []job {
+func jobsOn(b *testing.B, version, backup string) []job {
 	kubeconfig, namespace, token := harness.Kubeconfig(), stack.DefaultNamespace, auditToken(b)
 	budgets := generousBudgets(b)
 	return []job{
@@ -57,8 +75,10 @@ func jobsOn(b *testing.B, version string) []job {
 			options := vaulttest.Options{Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b), TokenFile: token}
 			vaulttest.Start(b, options).Certify(b, "audit")
 		}},
-		{"drill", nil, func(b *testing.B) {
-			upgradetest.Drill(b, upgradetest.DrillOptions{Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b)})
+		{"drill", []string{backup}, func(b *testing.B) {
+			upgradetest.Drill(b, upgradetest.DrillOptions{
+				Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b), Backup: backup,
+			})
 		}},
 		{"gate", []string{"--to", version}, func(b *testing.B) {
 			upgradetest.Run(b, upgradetest.Options{Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b), To: version})
