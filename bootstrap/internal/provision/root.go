@@ -26,7 +26,7 @@ type RootToken struct {
 type rootFound struct {
 	client  *api.Client // nil if there is no valid token
 	version string      // of that token
-	why     string      // why there is none
+	why     string      // why no token is valid
 	found   bool        // the key store has an enabled version, valid or not
 }
 

@@ -161,7 +161,7 @@ func (a *Agent) handleStop(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// finish stops the load, waits for the operations in flight, and returns the load. If there is none, it responds with
+// finish stops the load, waits for the operations in flight, and returns the load. If no load runs, it responds with
 // an error and returns nil.
 func (a *Agent) finish(w http.ResponseWriter, r *http.Request) *load.Load {
 	a.mu.Lock()
