@@ -65,7 +65,7 @@ func TestDrillOfTheReferenceVault(t *testing.T) {
 	vault := reference.Start(t)
 	user := granted.For(t, vault.Target, access.UpgradeRehearse)
 	r := upgradetest.Drill(t, upgradetest.DrillOptions{
-		Backup: saveSnapshot(t, vault.Target), KeysFile: vault.RecoveryKeysFile(), AllowSealAccess: true,
+		Backup: kindenv.SaveSnapshot(t, vault.Target), KeysFile: vault.RecoveryKeysFile(), AllowSealAccess: true,
 		Kubeconfig: user.Kubeconfig, Namespace: reference.Namespace, Artifacts: harness.Reports(t, t.Name()),
 	})
 	g := NewWithT(t)
@@ -101,7 +101,7 @@ func loseVault(t *testing.T) lostVault {
 		_, err := root.Logical().Write("kv/app", map[string]any{"password": lostSecret})
 		harness.Must(t, err)
 		lost.lease = lost.db.lease(t, root)
-		lost.backup = saveSnapshot(t, vault)
+		lost.backup = kindenv.SaveSnapshot(t, vault)
 		return root.Sys().Seal() // the original must not revoke the lease while it terminates
 	}))
 	// A sandbox refuses a namespace whose service accounts already have permissions.

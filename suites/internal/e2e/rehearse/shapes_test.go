@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -55,20 +54,6 @@ func deploy(t *testing.T, s shape.Shape) (*shape.Vault, *target.Target) {
 	return deployed, vault
 }
 
-// saveSnapshot takes a snapshot as a nightly job does, and returns its path.
-func saveSnapshot(t *testing.T, vault *target.Target) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "nightly.snap")
-	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, client *api.Client) error {
-		file, err := os.Create(path)
-		if err != nil {
-			return err
-		}
-		return errors.Join(client.Sys().RaftSnapshotWithContext(ctx, file), file.Close())
-	}))
-	return path
-}
-
 // requireGo runs a rehearsal that must end with GO.
 func requireGo(t *testing.T, vault *target.Target, opts rehearse.Options) *rehearse.Result {
 	t.Helper()
@@ -89,7 +74,7 @@ func TestADrillWithAWSKMS(t *testing.T) {
 	harness.Must(t, err)
 	harness.Must(t, kindenv.Nodes(t).LoadImageArchive(t.Context(), archive))
 	_, vault := deploy(t, shape.Shape{Name: "rehearse-awskms", Replicas: 1, Unsealer: shape.AWSKMS})
-	result := requireGo(t, vault, rehearse.Options{Snapshot: saveSnapshot(t, vault), AllowSealAccess: true})
+	result := requireGo(t, vault, rehearse.Options{Snapshot: kindenv.SaveSnapshot(t, vault), AllowSealAccess: true})
 	if !result.Drill || result.Back.Open <= 0 || result.Backup.Taken.IsZero() || result.Compared["policies"] == 0 {
 		t.Errorf("got %+v, want a drill with the snapshot's age and the recovery time", result)
 	}
@@ -103,7 +88,7 @@ func TestAnUpgradeFromABackupWithAnUnsealScript(t *testing.T) {
 }
 
 func upgradeFromABackup(t *testing.T, vault *target.Target, version, image string) {
-	path := saveSnapshot(t, vault)
+	path := kindenv.SaveSnapshot(t, vault)
 	// A change after the backup is not a loss.
 	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
 		return root.Sys().PutPolicyWithContext(ctx, "later", anyPolicy)

@@ -3,18 +3,13 @@
 package size
 
 import (
-	"context"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
-
-	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/upgradetest"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
@@ -27,7 +22,7 @@ func BenchmarkJobs(b *testing.B) {
 			cluster := newKindCluster(b.Context(), b)
 			vault := cluster.prepare(b.Context(), stackVault, size)
 			defer closeKeyStore(vault)
-			for _, j := range jobsOn(b, cluster.version, saveSnapshot(b, vault)) {
+			for _, j := range jobsOn(b, cluster.version, kindenv.SaveSnapshot(b, vault)) {
 				b.Run(j.name+"/command", j.command)
 				b.Run(j.name+"/library", func(b *testing.B) {
 					for b.Loop() {
@@ -53,17 +48,6 @@ func (j job) command(b *testing.B) {
 }
 
 func artifacts(b *testing.B) string { return harness.Reports(b, b.Name()) }
-
-// saveSnapshot returns the path of a new backup. The stack on kind stores none.
-func saveSnapshot(b *testing.B, vault *target.Target) string {
-	file, err := os.Create(filepath.Join(b.TempDir(), "vault.snap"))
-	harness.Must(b, err)
-	harness.Must(b, vault.WithRoot(b.Context(), func(ctx context.Context, root *api.Client) error {
-		return root.Sys().RaftSnapshotWithContext(ctx, file)
-	}))
-	harness.Must(b, file.Close())
-	return file.Name()
-}
 
 // jobsOn returns the jobs for a stack of that version. The gate's copies get the same version, which takes the same
 // steps as a newer one.
