@@ -40,8 +40,9 @@ func (c cgroups) add(container, watched string, files map[string]string) func() 
 	}
 }
 
+// local lists a process that has exited before Vault's, like a probe whose ID sorts first.
 func (c cgroups) local(script string) string {
-	prelude := "pod=" + c.pod + "\nprocesses() { echo " + c.pid + "; }\nmates() { :; }\n"
+	prelude := "pod=" + c.pod + "\nprocesses() { echo 4194304; echo " + c.pid + "; }\nmates() { :; }\n"
 	return prelude + strings.ReplaceAll(script, "/host-sys/fs/cgroup /sys/fs/cgroup", c.root)
 }
 

@@ -14,9 +14,9 @@ import (
 )
 
 // saveScript prints the packet filter counters in the network namespace of container $1, which it enters through the
-// container's first process. It reads both iptables backends, because the default differs between images.
-const saveScript = `
-for pid in $(processes "$1"); do
+// container's main process. It reads both iptables backends, because the default differs between images.
+const saveScript = mainProcessOf + `
+for pid in $(main_process "$1"); do
   for save in iptables-save iptables-legacy-save iptables-nft-save; do
     command -v "$save" >/dev/null && nsenter -t "$pid" -n "$save" -c -t filter 2>/dev/null
   done

@@ -33,6 +33,16 @@ mates() {
 }
 `
 
+// mainProcessOf defines the shell function main_process, which prints the oldest process of container $1, except
+// CRI-O's monitor. The lowest process ID can belong to a probe that is about to exit, because IDs are reused.
+const mainProcessOf = `
+main_process() {
+  for pid in $(processes "$1"); do
+    sed -nE '/^[0-9]+ \(conmon\)/d; s/^([0-9]+) \(.*\)( [^ ]+){19} ([0-9]+) .*/\3 \1/p' "/proc/$pid/stat" 2>/dev/null
+  done | sort -n | sed -n '1s/.* //p'
+}
+`
+
 // detachScript runs a script after a delay, detached in the daemon's container, so that it survives the caller. Its
 // arguments are the delay in seconds, the script and the script's own arguments. It prints the ID of its process
 // group, which is used to cancel it. The ID comes from the detached shell itself: until that shell runs, the process

@@ -50,6 +50,22 @@ func sleeper(t *testing.T) string {
 	return strconv.Itoa(command.Process.Pid)
 }
 
+func TestMainProcessIsTheOldest(t *testing.T) {
+	const script = `processes() { echo "$1"; }` + mainProcessOf + `main_process "$1"`
+	const exited = "4194304" // above the highest process ID
+	oldest, younger := strconv.Itoa(os.Getpid()), sleeper(t)
+	for listed, want := range map[string]string{
+		exited + " " + younger + " " + oldest: oldest,
+		oldest + " " + younger:                oldest,
+		exited:                                "",
+	} {
+		got := shell(t, script, listed)
+		if got != want {
+			t.Errorf("the main process among %s is %q, want %q", listed, got, want)
+		}
+	}
+}
+
 func stat(t *testing.T, pid string) string {
 	t.Helper()
 	raw, err := os.ReadFile("/proc/" + pid + "/stat")

@@ -19,9 +19,9 @@ var _ = registerUndo(kindThrottledDisk, undoByScript(unthrottleScript, endsWithP
 
 // groupOf defines a shell function that prints the two files in the container's cgroup (v1 or v2) that hold its write
 // limits and its write counters. The Chaos Mesh daemon sees the node's /sys as /host-sys.
-const groupOf = `
+const groupOf = mainProcessOf + `
 group() {
-  pid=$(processes "$1" | head -n 1)
+  pid=$(main_process "$1")
   for dir in $(find /host-sys/fs/cgroup /sys/fs/cgroup -type d -name "*$1*" 2>/dev/null); do
     grep -qx "$pid" "$dir/cgroup.procs" 2>/dev/null || continue
     for pair in blkio.throttle.write_iops_device:blkio.throttle.io_serviced io.max:io.stat; do
@@ -36,7 +36,7 @@ const (
 	// with its limits, and any existing limits. A partition is limited through its disk. It fails for a directory that
 	// is not on a disk.
 	diskScript = groupOf + `
-set -- $(group "$1") "$(processes "$1" | head -n 1)" "$2"
+set -- $(group "$1") "$(main_process "$1")" "$2"
 [ $# = 4 ] || { echo "its cgroup does not support disk write limits" >&2; exit 3; }
 device=$(while read -r _ _ device _ mount _; do [ "$mount" = "$4" ] && echo "$device"; done < "/proc/$3/mountinfo" | tail -n 1)
 [ -e "/sys/dev/block/$device/partition" ] && device=$(cat "/sys/dev/block/$device/../dev")

@@ -31,8 +31,8 @@ const (
 	tryScript = `unshare -n tc qdisc add dev lo root "$@"`
 
 	// schedulersScript prints the packet schedulers of the pod's devices and their counters, as JSON.
-	schedulersScript = `
-for pid in $(processes "$1"); do
+	schedulersScript = mainProcessOf + `
+for pid in $(main_process "$1"); do
   exec nsenter -t "$pid" -n tc -s -j qdisc show
 done
 echo "no process of the container is on this node" >&2
