@@ -50,7 +50,7 @@ func (j job) command(b *testing.B) {
 func artifacts(b *testing.B) string { return harness.Reports(b, b.Name()) }
 
 // jobsOn returns the jobs for a stack of that version. The gate's copies get the same version, which takes the same
-// steps as a newer one.
+// steps as a newer one. The failover test has one fault, because each further fault repeats the same steps.
 func jobsOn(b *testing.B, version, backup string) []job {
 	kubeconfig, namespace, token := harness.Kubeconfig(), stack.DefaultNamespace, auditToken(b)
 	budgets := generousBudgets(b)
@@ -67,10 +67,10 @@ func jobsOn(b *testing.B, version, backup string) []job {
 		{"gate", []string{"--to", version}, func(b *testing.B) {
 			upgradetest.Run(b, upgradetest.Options{Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b), To: version})
 		}},
-		{"failover", []string{"--trials", "1", "--budgets", budgets}, func(b *testing.B) {
+		{"failover", []string{"--faults", "pod-delete", "--budgets", budgets}, func(b *testing.B) {
 			options := vaulttest.Options{Kubeconfig: kubeconfig, Namespace: namespace, Artifacts: artifacts(b)}
 			vaulttest.Start(b, options).Certify(b, "failover", func(o *conformance.Options) {
-				o.Trials, o.Budgets = 1, budgets
+				o.GameDay.Faults, o.Budgets = []string{"pod-delete"}, budgets
 			})
 		}},
 	}
