@@ -434,15 +434,17 @@ func (r *rehearsal) takeSnapshot(ctx context.Context) (err error) {
 	return nil
 }
 
-// compare reads the copy through each of its pods, including the standbys.
+// compare reads all of the copy through its first pod, and the mounts through each of the others. Standbys forward
+// every request to the active pod, so a second full reading would return the same data.
 func (r *rehearsal) compare(ctx context.Context, c *raftCopy, trial *Trial) error {
+	want := r.past.has
 	for _, pod := range c.names {
 		var found []difference
 		readAt := time.Now()
 		err := c.withClient(pod, r.past.token, func(client *api.Client) error {
-			copied, err := takeWithRetry(ctx, client, r.past.has)
+			copied, err := takeWithRetry(ctx, client, want)
 			if err == nil {
-				readAt, found = time.Now(), compare(r.past.has, copied)
+				readAt, found = time.Now(), compare(want, copied)
 			}
 			return err
 		})
@@ -456,6 +458,7 @@ func (r *rehearsal) compare(ctx context.Context, c *raftCopy, trial *Trial) erro
 			trial.Refused = append(trial.Refused, hits...)
 			return nil // the other pods would report the same
 		}
+		want = want.mountsOnly()
 	}
 	return nil
 }
