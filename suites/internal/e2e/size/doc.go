@@ -1,15 +1,15 @@
 // Package size has the end-to-end test of a large Vault. It requires an empty stack, and leaves it filled.
 //
-// One run of each step on kind and 2 Intel Xeon cores, with vaultproof's peak memory:
+// vaultproof's peak memory in one run of each step:
 //
-//	size                                 fill            audit           quick
-//	1,000 mounts, 20,000 leases, 300 MB  267 s, 255 MiB  189 s, 208 MiB  243 s, 246 MiB
-//	a tenth of that                      22 s, 336 MiB   25 s, 181 MiB   189 s, 206 MiB
+//	size                                 fill     audit    quick
+//	1,000 mounts, 20,000 leases, 300 MB  255 MiB  208 MiB  246 MiB
+//	a tenth of that                      336 MiB  181 MiB  206 MiB
 //
 // # The duration of each job
 //
 // BenchmarkJobs times each job on an empty stack, fills it, and times them again. --sizes selects one size, and
-// -test.bench=Jobs//gate one job.
+// -test.bench=Jobs//gate one job. The figures are under "Benchmarks" in fixtures/README.md.
 //
 //	make e2e NAME=size E2E_TIMEOUT=2h ARGS='-test.run=NONE -test.bench=Jobs'
 //
