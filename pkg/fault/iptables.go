@@ -16,14 +16,10 @@ import (
 // saveScript prints the packet filter counters in the network namespace of container $1, which it enters through the
 // container's main process. It reads both iptables backends, because the default differs between images.
 const saveScript = mainProcessOf + `
-for pid in $(main_process "$1"); do
-  for save in iptables-save iptables-legacy-save iptables-nft-save; do
-    command -v "$save" >/dev/null && nsenter -t "$pid" -n "$save" -c -t filter 2>/dev/null
-  done
-  exit 0
+for save in iptables-save iptables-legacy-save iptables-nft-save; do
+  command -v "$save" >/dev/null && nsenter -t "$main" -n "$save" -c -t filter 2>/dev/null
 done
-echo "no process of the container is on this node" >&2
-exit 3`
+exit 0`
 
 // drops reads the counters of the rules that partition a pod. It reads the pod again, because its container may have
 // restarted.

@@ -24,7 +24,7 @@ func TestKeyServiceOutageIsSeenByARestartAndDroppedPackets(t *testing.T) {
 			dropped := 7
 			env = aCluster(t, func(_ string, command kube.Command) (string, error) {
 				switch script := strings.Join(command.Args, " "); {
-				case strings.Contains(script, "/comm"):
+				case strings.Contains(script, vaultProcesses):
 					return "7", nil
 				case strings.Contains(script, "kill -TERM") && c.restarts:
 					pods := env.Client.CoreV1().Pods("vault")

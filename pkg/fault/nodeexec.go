@@ -33,14 +33,23 @@ mates() {
 }
 `
 
-// mainProcessOf defines the shell function main_process, which prints the oldest process of container $1, except
-// CRI-O's monitor. The lowest process ID can belong to a probe that is about to exit, because IDs are reused.
-const mainProcessOf = `
-main_process() {
+// membersOf defines the shell function members, which prints the processes of containers. It omits CRI-O's monitor,
+// which is outside their namespaces and must survive to record their exit.
+const membersOf = `
+members() {
   for pid in $(processes "$1"); do
-    sed -nE '/^[0-9]+ \(conmon\)/d; s/^([0-9]+) \(.*\)( [^ ]+){19} ([0-9]+) .*/\3 \1/p' "/proc/$pid/stat" 2>/dev/null
-  done | sort -n | sed -n '1s/.* //p'
+    read -r name <"/proc/$pid/comm" && [ "$name" != conmon ] && echo "$pid"
+  done 2>/dev/null
 }
+`
+
+// mainProcessOf sets $main to the oldest process of container $1, and exits if there is none. The lowest process ID can
+// belong to a probe that is about to exit, because IDs are reused.
+const mainProcessOf = membersOf + `
+main=$(for pid in $(members "$1"); do
+  sed -nE 's/^([0-9]+) \(.*\)( [^ ]+){19} ([0-9]+) .*/\3 \1/p' "/proc/$pid/stat" 2>/dev/null
+done | sort -n | sed -n '1s/.* //p')
+[ -n "$main" ] || { echo "no process of the container is on this node" >&2; exit 3; }
 `
 
 // detachScript runs a script after a delay, detached in the daemon's container, so that it survives the caller. Its

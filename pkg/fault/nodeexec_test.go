@@ -51,18 +51,18 @@ func sleeper(t *testing.T) string {
 }
 
 func TestMainProcessIsTheOldest(t *testing.T) {
-	const script = `processes() { echo "$1"; }` + mainProcessOf + `main_process "$1"`
+	const script = processesGiven + mainProcessOf + `echo "$main"`
 	const exited = "4194304" // above the highest process ID
 	oldest, younger := strconv.Itoa(os.Getpid()), sleeper(t)
-	for listed, want := range map[string]string{
-		exited + " " + younger + " " + oldest: oldest,
-		oldest + " " + younger:                oldest,
-		exited:                                "",
-	} {
+	for _, listed := range []string{exited + " " + younger + " " + oldest, oldest + " " + younger} {
 		got := shell(t, script, listed)
-		if got != want {
-			t.Errorf("the main process among %s is %q, want %q", listed, got, want)
+		if got != oldest {
+			t.Errorf("the main process among %s is %q, want %q", listed, got, oldest)
 		}
+	}
+	got := shell(t, "("+script+") 2>&1; echo $?", exited)
+	if got != "no process of the container is on this node\n3" {
+		t.Errorf("without a process, the script ends with %q, want the reason and exit code 3", got)
 	}
 }
 

@@ -25,19 +25,13 @@ const (
 
 // The scripts start few programs, because they run on all of Vault's nodes during the measured outage.
 const (
-	// crashFunctions defines two shell functions. send signals the processes in $pids, and fails if it may not signal
-	// one that still exists. members prints the processes of containers, without CRI-O's monitor, which must survive to
-	// record their exit.
-	crashFunctions = `
+	// crashFunctions adds the shell function send, which signals the processes in $pids. It fails if it may not signal
+	// one that still exists.
+	crashFunctions = membersOf + `
 send() {
   for pid in $pids; do
     kill "-$1" "$pid" 2>/dev/null || [ ! -e "/proc/$pid" ] || { echo "cannot send SIG$1 to process $pid" >&2; return 3; }
   done
-}
-members() {
-  for pid in $(processes "$1"); do
-    read -r name <"/proc/$pid/comm" && [ "$name" != conmon ] && echo "$pid"
-  done 2>/dev/null
 }
 `
 	// freezeScript freezes a pod from its node, and prints the processes of Vault's container. Its arguments are the ID

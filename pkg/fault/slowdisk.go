@@ -21,9 +21,8 @@ var _ = registerUndo(kindThrottledDisk, undoByScript(unthrottleScript, endsWithP
 // limits and its write counters. The Chaos Mesh daemon sees the node's /sys as /host-sys.
 const groupOf = mainProcessOf + `
 group() {
-  pid=$(main_process "$1")
   for dir in $(find /host-sys/fs/cgroup /sys/fs/cgroup -type d -name "*$1*" 2>/dev/null); do
-    grep -qx "$pid" "$dir/cgroup.procs" 2>/dev/null || continue
+    grep -qx "$main" "$dir/cgroup.procs" 2>/dev/null || continue
     for pair in blkio.throttle.write_iops_device:blkio.throttle.io_serviced io.max:io.stat; do
       [ -w "$dir/${pair%:*}" ] && echo "$dir/${pair%:*} $dir/${pair#*:}" && return
     done
@@ -36,11 +35,11 @@ const (
 	// with its limits, and any existing limits. A partition is limited through its disk. It fails for a directory that
 	// is not on a disk.
 	diskScript = groupOf + `
-set -- $(group "$1") "$(main_process "$1")" "$2"
-[ $# = 4 ] || { echo "its cgroup does not support disk write limits" >&2; exit 3; }
-device=$(while read -r _ _ device _ mount _; do [ "$mount" = "$4" ] && echo "$device"; done < "/proc/$3/mountinfo" | tail -n 1)
+set -- $(group "$1") "$2"
+[ $# = 3 ] || { echo "its cgroup does not support disk write limits" >&2; exit 3; }
+device=$(while read -r _ _ device _ mount _; do [ "$mount" = "$3" ] && echo "$device"; done < "/proc/$main/mountinfo" | tail -n 1)
 [ -e "/sys/dev/block/$device/partition" ] && device=$(cat "/sys/dev/block/$device/../dev")
-[ -n "$device" ] && [ -e "/sys/dev/block/$device" ] || { echo "$4 is not on a disk of the node (device '$device')" >&2; exit 4; }
+[ -n "$device" ] && [ -e "/sys/dev/block/$device" ] || { echo "$3 is not on a disk of the node (device '$device')" >&2; exit 4; }
 echo "$device ${1##*/}"
 grep -v 'wiops=max' "$1" || true`
 

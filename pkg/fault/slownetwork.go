@@ -31,12 +31,7 @@ const (
 	tryScript = `unshare -n tc qdisc add dev lo root "$@"`
 
 	// schedulersScript prints the packet schedulers of the pod's devices and their counters, as JSON.
-	schedulersScript = mainProcessOf + `
-for pid in $(main_process "$1"); do
-  exec nsenter -t "$pid" -n tc -s -j qdisc show
-done
-echo "no process of the container is on this node" >&2
-exit 3`
+	schedulersScript = mainProcessOf + `exec nsenter -t "$main" -n tc -s -j qdisc show`
 )
 
 // Bounds of a bandwidth limit.
