@@ -41,4 +41,7 @@
 // client port. It repeats them every three seconds. A ready standby that fails them stays ready unless both peers are
 // fit, because the PodDisruptionBudget does not protect an unready pod, and the quorum may depend on this one. No quorum
 // depends on a standby that has no leader or trails it, so that one always becomes unready.
+//
+// A standby that passes the tests but has not caught up renews the handover token once, so that it has a new entry to
+// receive.
 package degraded

@@ -60,6 +60,18 @@ func (w *Watcher) watchStandby(ctx context.Context) {
 			w.Log.Warn("this standby is degraded, so the pod becomes unready", "why", cause)
 		}
 		w.Gate.SetDefect(string(cause))
+		if cause == "" {
+			w.proveReplication(ctx)
+		}
+	}
+}
+
+// proveReplication commits an entry if the gate still waits. Only a new entry shows that the leader replicates to this
+// pod again, and an idle Vault has none. If the commit fails, the gate waits for the leader's longest backoff.
+func (w *Watcher) proveReplication(ctx context.Context) {
+	behind := w.Gate.Behind(ctx)
+	if behind != nil {
+		_, _ = w.commitsLate(ctx)
 	}
 }
 

@@ -1,12 +1,17 @@
 package degraded
 
 import (
+	"context"
+	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/catchup"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
@@ -72,4 +77,34 @@ func TestAStandbyWaitsForItsVote(t *testing.T) {
 	g.Expect(string(check())).To(ContainSubstring("cannot read Raft's voters"))
 	unreadSince = unreadSince.Add(-voteWait)
 	g.Expect(check()).To(BeEmpty(), "an outage of the key store must not keep the pod unready")
+}
+
+// member is a Vault that reports how much of the Raft log it has applied.
+type member struct {
+	active  bool
+	applied *atomic.Uint64
+}
+
+func (m member) Leader(context.Context) (vault.Leader, error) {
+	return vault.Leader{Self: m.active, Applied: 100 + m.applied.Load()}, nil
+}
+
+func TestAStandbyOfAnIdleVaultIsReadyOnceItReceivesAnEntry(t *testing.T) {
+	g, r := NewWithT(t), newRig(t)
+	var committed, received atomic.Uint64
+	r.renew = func(out http.ResponseWriter, _ *http.Request) {
+		committed.Add(1)
+		out.WriteHeader(http.StatusNoContent)
+	}
+	commit := func() uint64 {
+		r.proveReplication(t.Context())
+		return committed.Load()
+	}
+	g.Expect(commit()).To(BeZero(), "an open gate needs no entry")
+
+	r.Gate = &catchup.Gate{Own: member{false, &received}, Peers: []catchup.Asker{member{true, &committed}}}
+	g.Eventually(commit, "10s").ShouldNot(BeZero()) // on a busy machine, a single request can time out
+	g.Expect(r.Gate.Behind(t.Context())).To(MatchError(ContainSubstring("has not heard from the Raft leader")))
+	received.Store(1)
+	g.Expect(r.Gate.Behind(t.Context())).To(Succeed())
 }
