@@ -193,7 +193,7 @@ UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixture
   ./fixtures/cmd/ci ./fixtures/internal/names ./fixtures/internal/pages \
   ./pkg/report ./suites/cmd/vaultproof ./suites/internal/e2e/failedrequests ./suites/internal/lint
 # In these packages, only some tests omit the race detector.
-PARTLY_RACED := ./pkg/probe ./pkg/probe/internal/load ./deploy/terraform/runner
+PARTLY_RACED := ./deploy/terraform/runner
 # $(call except,A,B) lists the packages of A that are not in B.
 except = $$(go list $1 | grep -vxFf <(go list $2))
 
@@ -266,7 +266,6 @@ ifeq ($(PACKAGES),./...)
 	export GOWORK="$(abspath $(BIN))/examples.work"; : >"$$GOWORK"; go work use . suites/examples; $(VET) ./suites/examples/...
 	@# The files that other build tags select.
 	$(VET) -tags failpoints ./bootstrap/internal/failpoint
-	$(VET) -tags race ./pkg/probe/internal/raced
 endif
 
 vulnerabilities: go ## Check the code for calls of functions with known vulnerabilities

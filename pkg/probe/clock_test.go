@@ -12,7 +12,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/load"
-	"github.com/vaultproof/vaultproof/pkg/probe/internal/raced"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
@@ -84,9 +83,6 @@ func (b *blackout) measure(ctx context.Context, after, length time.Duration) spa
 // The reported outage is accurate to two intervals of the load, wherever in the schedule it starts and ends.
 // This test uses a fake clock; BenchmarkOutageClock measures the error over TCP in real time.
 func TestOutageClockIsAccurate(t *testing.T) {
-	if raced.Detector {
-		t.Skip("the race detector crashes under synctest; see package raced")
-	}
 	for _, test := range []struct{ after, length time.Duration }{
 		{500 * time.Millisecond, 300 * time.Millisecond},
 		{501 * time.Millisecond, 707 * time.Millisecond},

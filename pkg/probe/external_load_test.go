@@ -10,16 +10,12 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
-	"github.com/vaultproof/vaultproof/pkg/probe/internal/raced"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // The load has fixed timeouts, so the test runs on a fake clock.
 func TestLoadFromOutside(t *testing.T) {
-	if raced.Detector {
-		t.Skip("the race detector crashes under synctest; see package raced")
-	}
 	synctest.Test(t, testLoadFromOutside)
 }
 

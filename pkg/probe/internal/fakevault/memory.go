@@ -62,9 +62,8 @@ func (l listener) Accept() (net.Conn, error) {
 	return deferredDeadlineConn{c}, nil
 }
 
-// deferredDeadlineConn moves a past deadline, which net/http uses to abort a read, one nanosecond into the future. In a
-// synctest bubble, a timer that is already due fires on the goroutine that sets it, which can crash Go 1.26 under the
-// race detector (golang/go#78156).
+// deferredDeadlineConn moves a past deadline, which net/http uses to abort a read, one nanosecond into the future. With a
+// timer that is already due, bufconn can time out after the deadline was cleared, and so cancel the next request.
 type deferredDeadlineConn struct{ net.Conn }
 
 func (c deferredDeadlineConn) SetReadDeadline(t time.Time) error {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -50,7 +51,7 @@ func TestDefaultClientLeavesAFailedConnection(t *testing.T) {
 		"silent, with pings":                        {true, true, 3 * time.Second, 5 * time.Second},
 		"errors, until the first request gives up":  {false, false, time.Second, 3 * time.Second},
 	} {
-		bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, func(c *wire.Config) { c.Rate = 1 })
 			config, fail := b.configWithPowerOff()
 			if c.pings {
@@ -85,7 +86,7 @@ func TestDefaultClientLeavesAFailedConnection(t *testing.T) {
 }
 
 func TestDefaultClientKeepsItsConnectionUntilItIsReplaced(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, func(c *wire.Config) { c.Rate = 1 })
 		start := func() (powerOff func()) {
 			config, powerOff := b.configWithPowerOff()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
@@ -39,7 +40,7 @@ func count(records []wire.Record, is func(wire.Record) bool) (n int) {
 	return n
 }
 
-func TestEveryKindIsSent(t *testing.T) { bubble(t, testEveryKindIsSent) }
+func TestEveryKindIsSent(t *testing.T) { synctest.Test(t, testEveryKindIsSent) }
 
 func testEveryKindIsSent(t *testing.T) {
 	b := newBench(t, mixed)
@@ -113,7 +114,7 @@ func kindsOf(kind history.Kind, key string) string {
 
 // Decryptions from before a fault do not show that the key is still there after it.
 func TestFinalDecryptsAllCiphertexts(t *testing.T) {
-	bubble(t, testFinalDecryptsAllCiphertexts)
+	synctest.Test(t, testFinalDecryptsAllCiphertexts)
 }
 
 func testFinalDecryptsAllCiphertexts(t *testing.T) {
@@ -149,8 +150,7 @@ func testFinalDecryptsAllCiphertexts(t *testing.T) {
 	}
 }
 
-// Runs every kind in real time for the race detector; see package raced. The number of operations depends on the
-// machine.
+// In real time, more operations overlap for the race detector than on a fake clock. Their number depends on the machine.
 func TestEveryKindAtOnce(t *testing.T) {
 	b := newBench(t, mixed)
 	for _, r := range b.run(3*time.Second, nil) {
@@ -162,7 +162,7 @@ func TestEveryKindAtOnce(t *testing.T) {
 
 // The records contain the evidence that a Vault lost tokens or restored revoked ones.
 func TestLostAndRestoredGrantsAreRecorded(t *testing.T) {
-	bubble(t, testLostAndRestoredGrantsAreRecorded)
+	synctest.Test(t, testLostAndRestoredGrantsAreRecorded)
 }
 
 func testLostAndRestoredGrantsAreRecorded(t *testing.T) {
@@ -199,7 +199,9 @@ func testLostAndRestoredGrantsAreRecorded(t *testing.T) {
 
 // OpenBao rejects an unknown token with a shorter message than Vault, and so does a standby that has not received the
 // token yet. In the final read this counts as a response, and as a lost token if it persists.
-func TestTokensThatOpenBaoDoesNotKnow(t *testing.T) { bubble(t, testTokensThatOpenBaoDoesNotKnow) }
+func TestTokensThatOpenBaoDoesNotKnow(t *testing.T) {
+	synctest.Test(t, testTokensThatOpenBaoDoesNotKnow)
+}
 
 func testTokensThatOpenBaoDoesNotKnow(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.Streams = []wire.Stream{{Kind: wire.Token, Rate: 20}} })
@@ -230,7 +232,7 @@ func testTokensThatOpenBaoDoesNotKnow(t *testing.T) {
 }
 
 func TestGrantsAreNotUsedConcurrentlyDuringAStall(t *testing.T) {
-	bubble(t, testGrantsAreNotUsedConcurrentlyDuringAStall)
+	synctest.Test(t, testGrantsAreNotUsedConcurrentlyDuringAStall)
 }
 
 func testGrantsAreNotUsedConcurrentlyDuringAStall(t *testing.T) {
@@ -274,7 +276,7 @@ func testGrantsAreNotUsedConcurrentlyDuringAStall(t *testing.T) {
 }
 
 // A stream to a pod follows it to a new address, and reports when the pod is gone.
-func TestADirectRouteFollowsItsPod(t *testing.T) { bubble(t, testADirectRouteFollowsItsPod) }
+func TestADirectRouteFollowsItsPod(t *testing.T) { synctest.Test(t, testADirectRouteFollowsItsPod) }
 
 func testADirectRouteFollowsItsPod(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { mixed(c); c.Pods = wire.Pods{"vault-1": "10.0.0.1"} })
@@ -304,7 +306,7 @@ func testADirectRouteFollowsItsPod(t *testing.T) {
 }
 
 func TestADirectRouteFindsADeposedLeader(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, mixed)
 		deposed := fakevault.NewInMemory("vault-1")
 		defer deposed.Close()
@@ -318,7 +320,7 @@ func TestADirectRouteFindsADeposedLeader(t *testing.T) {
 
 // Revoking a lost lease succeeds, and must not hide the loss.
 func TestEveryLostLeaseIsFound(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, func(c *wire.Config) {
 			c.Rate, c.Streams = 0, []wire.Stream{{Kind: wire.Lease, Mount: "ssh", Rate: 0.5}}
 		})
@@ -346,7 +348,7 @@ func TestEveryLostLeaseIsFound(t *testing.T) {
 // A pending request keeps a standby from becoming active. One that is pending on a frozen leader finds its stale reads.
 func TestOnlyDirectRequestsToAStandbyEndEarly(t *testing.T) {
 	for standby, want := range map[bool]time.Duration{true: standbyTimeout, false: 2 * time.Second} {
-		bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, func(c *wire.Config) {
 				c.Rate, c.Streams = 1, []wire.Stream{{Kind: wire.Register, Route: "vault-1", Pod: "vault-1", Rate: 1}}
 			})

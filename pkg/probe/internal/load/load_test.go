@@ -13,20 +13,10 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
-	"github.com/vaultproof/vaultproof/pkg/probe/internal/raced"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
-
-// bubble runs a test with the fake clock of testing/synctest.
-func bubble(t *testing.T, test func(t *testing.T)) {
-	t.Helper()
-	if raced.Detector {
-		t.Skip("the race detector crashes under synctest; see package raced")
-	}
-	synctest.Test(t, test)
-}
 
 // bench is a load against a fake server, and its records.
 type bench struct {
@@ -119,7 +109,7 @@ func (b *bench) final() history.Final {
 	return final
 }
 
-func TestScheduleIsKept(t *testing.T) { bubble(t, testScheduleIsKept) }
+func TestScheduleIsKept(t *testing.T) { synctest.Test(t, testScheduleIsKept) }
 
 func testScheduleIsKept(t *testing.T) {
 	b := newBench(t, nil)
@@ -148,7 +138,9 @@ func testScheduleIsKept(t *testing.T) {
 	b.evaluate(records)
 }
 
-func TestAThinnedLoadStaysOnItsSchedule(t *testing.T) { bubble(t, testAThinnedLoadStaysOnItsSchedule) }
+func TestAThinnedLoadStaysOnItsSchedule(t *testing.T) {
+	synctest.Test(t, testAThinnedLoadStaysOnItsSchedule)
+}
 
 func testAThinnedLoadStaysOnItsSchedule(t *testing.T) {
 	b := newBench(t, nil) // one each 5 ms
@@ -179,7 +171,7 @@ func testAThinnedLoadStaysOnItsSchedule(t *testing.T) {
 // The reason for an open loop: while the server stalls, operations keep arriving, and their latencies show how long
 // each client would have waited.
 func TestArrivalsGoOnWhileTheServerStalls(t *testing.T) {
-	bubble(t, testArrivalsGoOnWhileTheServerStalls)
+	synctest.Test(t, testArrivalsGoOnWhileTheServerStalls)
 }
 
 func testArrivalsGoOnWhileTheServerStalls(t *testing.T) {
@@ -219,7 +211,7 @@ func testArrivalsGoOnWhileTheServerStalls(t *testing.T) {
 	b.evaluate(records)
 }
 
-func TestTimeoutsLeaveWritesInDoubt(t *testing.T) { bubble(t, testTimeoutsLeaveWritesInDoubt) }
+func TestTimeoutsLeaveWritesInDoubt(t *testing.T) { synctest.Test(t, testTimeoutsLeaveWritesInDoubt) }
 
 func testTimeoutsLeaveWritesInDoubt(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.Timeout = 300 * time.Millisecond; c.Keys = 100 })
@@ -250,7 +242,9 @@ func testTimeoutsLeaveWritesInDoubt(t *testing.T) {
 	b.evaluate(records)
 }
 
-func TestRefusedConnectionsAreFailures(t *testing.T) { bubble(t, testRefusedConnectionsAreFailures) }
+func TestRefusedConnectionsAreFailures(t *testing.T) {
+	synctest.Test(t, testRefusedConnectionsAreFailures)
+}
 
 func testRefusedConnectionsAreFailures(t *testing.T) {
 	b := newBench(t, nil)
@@ -277,7 +271,7 @@ func testRefusedConnectionsAreFailures(t *testing.T) {
 	}
 }
 
-func TestOverloadIsRecorded(t *testing.T) { bubble(t, testOverloadIsRecorded) }
+func TestOverloadIsRecorded(t *testing.T) { synctest.Test(t, testOverloadIsRecorded) }
 
 func testOverloadIsRecorded(t *testing.T) {
 	for name, change := range map[string]func(*wire.Config){
@@ -304,7 +298,7 @@ func testOverloadIsRecorded(t *testing.T) {
 	}
 }
 
-func TestResponsesAreParsed(t *testing.T) { bubble(t, testResponsesAreParsed) }
+func TestResponsesAreParsed(t *testing.T) { synctest.Test(t, testResponsesAreParsed) }
 
 func testResponsesAreParsed(t *testing.T) {
 	respondWith := func(status int, body string) http.HandlerFunc {
@@ -345,7 +339,7 @@ func testResponsesAreParsed(t *testing.T) {
 	}
 }
 
-func TestTheServerIsVerified(t *testing.T) { bubble(t, testTheServerIsVerified) }
+func TestTheServerIsVerified(t *testing.T) { synctest.Test(t, testTheServerIsVerified) }
 
 func testTheServerIsVerified(t *testing.T) {
 	for name, change := range map[string]func(*wire.Config){
@@ -362,7 +356,7 @@ func testTheServerIsVerified(t *testing.T) {
 }
 
 // A dead connection costs one operation, not one for each that is in the pool.
-func TestOneTimeoutEmptiesThePool(t *testing.T) { bubble(t, testOneTimeoutEmptiesThePool) }
+func TestOneTimeoutEmptiesThePool(t *testing.T) { synctest.Test(t, testOneTimeoutEmptiesThePool) }
 
 func testOneTimeoutEmptiesThePool(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.Timeout = 200 * time.Millisecond; c.Rate = 1 })
@@ -396,7 +390,7 @@ func testOneTimeoutEmptiesThePool(t *testing.T) {
 }
 
 // The positive control: the same client detects a server that loses writes.
-func TestLostWritesAreDetected(t *testing.T) { bubble(t, testLostWritesAreDetected) }
+func TestLostWritesAreDetected(t *testing.T) { synctest.Test(t, testLostWritesAreDetected) }
 
 func testLostWritesAreDetected(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.Keys = 10 })
@@ -415,7 +409,7 @@ func testLostWritesAreDetected(t *testing.T) {
 }
 
 // A standby that serves reads itself may not have the latest writes yet. They are not lost.
-func TestFinalWaitsForStandbys(t *testing.T) { bubble(t, testFinalWaitsForStandbys) }
+func TestFinalWaitsForStandbys(t *testing.T) { synctest.Test(t, testFinalWaitsForStandbys) }
 
 func testFinalWaitsForStandbys(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.Keys = 3 })
@@ -435,7 +429,7 @@ func testFinalWaitsForStandbys(t *testing.T) {
 	}
 }
 
-func TestFinalGivesUpWithTheContext(t *testing.T) { bubble(t, testFinalGivesUpWithTheContext) }
+func TestFinalGivesUpWithTheContext(t *testing.T) { synctest.Test(t, testFinalGivesUpWithTheContext) }
 
 func testFinalGivesUpWithTheContext(t *testing.T) {
 	b := newBench(t, nil)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
@@ -22,7 +23,7 @@ func onlyLogins(change func(*wire.Stream)) func(*wire.Config) {
 	}
 }
 
-func TestLogins(t *testing.T) { bubble(t, testLogins) }
+func TestLogins(t *testing.T) { synctest.Test(t, testLogins) }
 
 func testLogins(t *testing.T) {
 	b := newBench(t, onlyLogins(nil))
@@ -56,7 +57,7 @@ func testLogins(t *testing.T) {
 	b.final() // there is nothing to read, and it takes no time
 }
 
-func TestRefusedLogins(t *testing.T) { bubble(t, testRefusedLogins) }
+func TestRefusedLogins(t *testing.T) { synctest.Test(t, testRefusedLogins) }
 
 func testRefusedLogins(t *testing.T) {
 	for name, c := range map[string]struct {
