@@ -21,21 +21,15 @@ const (
 	pauseGrowth, quotaGrowth = 4, 10
 )
 
-// unavailable is the backoff for a server that does not respond.
-var unavailable = gax.Backoff{Initial: firstPause, Max: longestPause, Multiplier: pauseGrowth}
-
 // retried returns an option that retries a read-only call until ctx ends.
 func retried(ctx context.Context) gax.CallOption {
-	return gax.WithRetry(func() gax.Retryer {
-		return &retryer{ctx: ctx, unavailable: unavailable, quota: quotaPause}
-	})
+	return gax.WithRetry(func() gax.Retryer { return &retryer{ctx, firstPause, quotaPause} })
 }
 
 // retryer holds the backoff state of one call.
 type retryer struct {
-	ctx         context.Context
-	unavailable gax.Backoff
-	quota       time.Duration // the next pause
+	ctx                context.Context
+	unavailable, quota time.Duration // the next pauses
 }
 
 // Retry implements gax.Retryer. If the deadline would expire during a quota backoff, it stops immediately, so that
@@ -43,12 +37,19 @@ type retryer struct {
 func (r *retryer) Retry(err error) (time.Duration, bool) {
 	switch status.Code(err) {
 	case codes.Unavailable:
-		return r.unavailable.Pause(), true
+		return backOff(&r.unavailable, pauseGrowth, longestPause), true
 	case codes.ResourceExhausted:
-		pause := r.quota/2 + rand.N(r.quota/2)
-		r.quota = min(r.quota*quotaGrowth, longestQuotaPause)
+		pause := backOff(&r.quota, quotaGrowth, longestQuotaPause)
 		ends, limited := r.ctx.Deadline()
 		return pause, !limited || time.Until(ends) > pause
 	}
 	return 0, false
+}
+
+// backOff returns at least half of the next pause, and increases that. The jitter of gax.Backoff starts at zero, and so
+// does not limit the number of attempts.
+func backOff(next *time.Duration, growth, longest time.Duration) time.Duration {
+	pause := *next/2 + rand.N(*next/2)
+	*next = min(*next*growth, longest)
+	return pause
 }

@@ -16,7 +16,7 @@ func retries(t *testing.T, code codes.Code, within time.Duration) (calls int, af
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
 	begin := time.Now()
-	r := &retryer{ctx: ctx, unavailable: unavailable, quota: quotaPause}
+	r := &retryer{ctx, firstPause, quotaPause}
 	for {
 		calls++
 		pause, again := r.Retry(status.Error(code, "fault"))
@@ -38,8 +38,8 @@ func TestBackoffFitsTheDeadline(t *testing.T) {
 			if calls, _ := retries(t, codes.Unavailable, 2*time.Second); calls < 3 {
 				t.Fatalf("%d tries in 2 s while the server is unavailable, want 3 at least", calls)
 			}
-			if calls, _ := retries(t, codes.Unavailable, time.Minute); calls > 200 {
-				t.Fatalf("%d tries in a minute while the server is unavailable", calls)
+			if calls, _ := retries(t, codes.Unavailable, 5*time.Second); calls > 5 {
+				t.Fatalf("%d tries in 5 s while the server is unavailable, want at most 5", calls)
 			}
 			if calls, after := retries(t, codes.ResourceExhausted, 2*time.Second); calls != 2 || after > time.Second {
 				t.Fatalf("%d attempts in %s with an exhausted quota; want one retry and no wait for a second", calls, after)
