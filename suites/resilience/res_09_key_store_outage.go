@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -86,14 +87,17 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 		return r.Skip("%v", err)
 	}
 	conformance.Prepare(err)
+	// All pods have the same identity, but only a sealed one reads the unseal keys.
+	witnessed := r.Target.CustodyPrefix + "-" + target.ShareSecret
 	if !seal.ReadsKeys() {
+		witnessed = ""
 		r.PassesAs("a restarted pod recovers from a key rotation and a Cloud KMS outage")
 	}
 	budget := cmp.Or(r.Budget, recoverWithin)
 	var restarted time.Time
 	inMode := func(n int, mode string) error {
 		outage, err := trial.Inject(ctx, r, n, &fault.CustodyOutage{
-			Switch: service, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod),
+			Switch: service, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod), Prefix: witnessed,
 		})
 		if err != nil {
 			return err
@@ -209,17 +213,29 @@ func observeOutage(
 	if err != nil {
 		return w, err
 	}
-	for _, c := range calls {
-		if c.Principal == principal(&pod) {
-			w.calls++
-		}
-	}
+	w.count(calls, principal(&pod), &keys.Ring{Prefix: r.Target.CustodyPrefix})
 	r.Measure(mode+"_calls_per_minute", w.rate())
 	if w.responses() == 0 {
 		return w, r.Inconclusive("cannot verify that pod %s stayed sealed: it never responded during the key store outage (%s)",
 			pod.Name, mode)
 	}
 	return w, nil
+}
+
+// count attributes calls to the restarted pod. Every pod polls the claim with the same identity, so this pod made only
+// its share of those calls.
+func (w *outageObservation) count(calls []fault.CustodyCall, principal string, ring *keys.Ring) {
+	polls := 0
+	for _, c := range calls {
+		switch {
+		case c.Principal != principal:
+		case c.Secret == ring.ClaimID():
+			polls++
+		default:
+			w.calls++
+		}
+	}
+	w.calls += polls / w.pods
 }
 
 // rate returns the key store calls per minute.

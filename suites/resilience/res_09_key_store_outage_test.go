@@ -2,12 +2,15 @@ package resilience
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
@@ -40,6 +43,20 @@ func TestCheckOutageBehavior(t *testing.T) {
 	}
 	if n := (outageObservation{samples: []target.SealObservation{silent}}).responses(); n != 0 {
 		t.Errorf("silence counts as %d responses", n)
+	}
+}
+
+func TestPollsOfOtherPodsDoNotCountAgainstTheRestartedPod(t *testing.T) {
+	ring := &keys.Ring{Prefix: "vault"}
+	calls := func(n int, principal, secret string) []fault.CustodyCall {
+		return slices.Repeat([]fault.CustodyCall{{Principal: principal, Secret: secret}}, n)
+	}
+	w := outageObservation{pods: 3}
+	w.count(slices.Concat(
+		calls(40, "vault/vault", ring.Share(0)), calls(18, "vault/vault", ring.ClaimID()), calls(9, "ci/runner", ring.Root()),
+	), "vault/vault", ring)
+	if w.calls != 46 {
+		t.Errorf("%d calls count, want the 40 reads of a key and a third of the 18 polls", w.calls)
 	}
 }
 
