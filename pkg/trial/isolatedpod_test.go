@@ -57,6 +57,35 @@ func TestResponseAfterTheIsolationNeedsAName(t *testing.T) {
 	}
 }
 
+func TestAStarvedLeaderMayServeReadsWhileItsFaultLasts(t *testing.T) {
+	undone := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
+	starved, stopped := (&fault.StarvedCPU{}).Kind(), (&fault.ProcessStop{}).Kind()
+	for name, c := range map[string]struct {
+		fault, servedBy string
+		after           time.Duration
+		evaluated       int
+	}{
+		"during the fault":                {starved, "vault-0", -30 * time.Second, 0},
+		"an unnamed pod":                  {starved, "", -30 * time.Second, 0},
+		"an unnamed pod, during a freeze": {stopped, "", -30 * time.Second, 1},
+		"another pod":                     {starved, "vault-1", -30 * time.Second, 1},
+		"before the fault":                {starved, "vault-0", -2 * time.Minute, 1},
+		"after the step-down":             {starved, "vault-0", 4 * time.Second, 1},
+		"another degradation":             {"slow-disk", "vault-0", -30 * time.Second, 1},
+	} {
+		at := undone.Add(c.after).UnixNano()
+		read := history.Op{Kind: history.Read, Pod: c.servedBy, Outcome: history.OK, Call: at, Return: at + 1}
+		kept := history.WithoutResumed([]history.Op{read}, []timeline.Event{
+			{At: undone.Add(-time.Minute), Kind: timeline.Fault, Value: "injected", Detail: c.fault + " of vault-0"},
+			{At: undone.Add(-40 * time.Second), Kind: timeline.Fault, Value: "recovered", Detail: "pod-delete of vault-2"},
+			{At: undone, Kind: timeline.Fault, Value: "recovered", Detail: c.fault + " of vault-0"},
+		})
+		if len(kept) != c.evaluated {
+			t.Errorf("%s: %d reads are evaluated, want %d", name, len(kept), c.evaluated)
+		}
+	}
+}
+
 // The trial and the history must tolerate the same responses.
 func TestOnlyAResumedLeaderMayServeReadsBriefly(t *testing.T) {
 	undone := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)

@@ -39,9 +39,10 @@ var res10 = conformance.Check{
 	Observe: "history of all client operations, saved before it is evaluated; " +
 		"final state of every key and journal; linearizability check (Porcupine); " +
 		"cluster_id, raft index and term of each pod. " +
-		"A run without load or a complete final state is inconclusive. A frozen leader may serve stale reads for 3 " +
-		"seconds after it resumes, which Vault cannot prevent. Transit and ssh operations are evaluated only if the " +
-		"token can mount those engines. If standbys serve reads, as in Vault Enterprise and OpenBao 2.5 or later, " +
+		"A run without load or a complete final state is inconclusive. A leader that is frozen or starved of CPU " +
+		"may serve stale reads until 3 seconds after that ends, which Vault cannot prevent. " +
+		"Transit and ssh operations are evaluated only if the token can mount those engines. " +
+		"If standbys serve reads, as in Vault Enterprise and OpenBao 2.5 or later, " +
 		"only the active pod's reads and the final lookups count. On a performance secondary, only those lookups do",
 	Timeout:  finalTimeout + evaluationTimeout + trial.HealthyTimeout + time.Minute,
 	Last:     true,
@@ -102,7 +103,7 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.PassesAs("no acknowledged write is lost")
 	}
 	if j.StaleOnResume > 0 {
-		r.Remark("Stale reads from a frozen leader within %s after it resumed: %d. "+
+		r.Remark("Stale reads from a frozen or starved leader, until %s after it resumed: %d. "+
 			"This is not a violation, because every Vault serves reads until it notices that it was replaced.",
 			history.StepDownGrace, j.StaleOnResume)
 	}

@@ -14,29 +14,34 @@ import (
 // Vault serves old data until it checks its leader lease, which lasts 2.5 s by default.
 const StepDownGrace = 3 * time.Second
 
-// freezePrefix precedes the pod's name in the detail of the fault that freezes it.
-const freezePrefix = "process-stop of "
+// The kinds of the faults that freeze a pod. The kernel freezes a starved pod whenever it has used its CPU quota.
+const stopped, starved = "process-stop", "starved-cpu"
 
 // freeze is a period in which a pod was frozen, in history timestamps.
 type freeze struct {
-	pod           string
+	kind, pod     string
 	from, resumed int64
 }
 
 func freezesIn(events []timeline.Event) []freeze {
 	var all []freeze
+	latest := map[string]int{} // by the fault's detail, because faults can overlap
 	for _, e := range timeline.OfKind(events, timeline.Fault) {
-		switch pod, frozen := strings.CutPrefix(e.Detail, freezePrefix); {
-		case frozen && e.Value == "injected":
-			all = append(all, freeze{pod, e.At.UnixNano(), math.MaxInt64})
-		case frozen && e.Value == "recovered" && len(all) > 0:
-			all[len(all)-1].resumed = e.At.UnixNano()
+		kind, pod, _ := strings.Cut(e.Detail, " of ")
+		i, began := latest[e.Detail]
+		switch {
+		case e.Value == "injected" && (kind == stopped || kind == starved):
+			latest[e.Detail] = len(all)
+			all = append(all, freeze{kind, pod, e.At.UnixNano(), math.MaxInt64})
+		case e.Value == "recovered" && began:
+			all[i].resumed = e.At.UnixNano()
 		}
 	}
 	return all
 }
 
-// WithoutResumed removes the reads and lookups that a frozen pod may have served within StepDownGrace of resuming.
+// WithoutResumed removes the reads and lookups that a frozen pod may have served within StepDownGrace of resuming. A
+// starved pod resumes again and again while its fault lasts.
 func WithoutResumed(ops []Op, events []timeline.Event) []Op {
 	freezes := freezesIn(events)
 	if len(freezes) == 0 {
@@ -50,7 +55,7 @@ func WithoutResumed(ops []Op, events []timeline.Event) []Op {
 			}
 			// The end of a fault is recorded a moment after the process resumed.
 			pod := roles.podOf(op)
-			return pod == f.pod || pod == "" && op.Return+int64(StepDownGrace) > f.resumed
+			return pod == f.pod || pod == "" && (f.kind == starved || op.Return+int64(StepDownGrace) > f.resumed)
 		})
 	})
 }
