@@ -196,7 +196,7 @@ func imagesOf(t *testing.T, all objects) []string {
 func TestValues(t *testing.T) {
 	// The top-level domain .invalid is reserved, so no image is pulled until the user sets a registry.
 	const unset = "set-your-registry.invalid"
-	released := []string{unset + "/vaultproof/suites:v0.12.0", unset + "/vaultproof/prober:v0.12.0", unset}
+	released := []string{unset + "/vaultproof/suites:v0.13.0", unset + "/vaultproof/prober:v0.13.0", unset}
 	for _, folder := range []string{"base", "overlays/values"} {
 		all := rendered(t, folder)
 		if got := imagesOf(t, all); !slices.Equal(got, released) {
@@ -208,7 +208,7 @@ func TestValues(t *testing.T) {
 	}
 	const mine = "resources: [../overlays/baseline]\ncomponents: [../components/values]\n"
 	all := withValues(t, mine, "REGISTRY=r.example:5000/p/r\nSCHEDULE=0 22 * * 6\nTIME_ZONE=Europe/Berlin\n")
-	if got := imagesOf(t, all); !slices.Equal(got, []string{"r.example:5000/p/r/vaultproof/suites:v0.12.0", "r.example:5000/p/r/vaultproof/prober:v0.12.0", "r.example:5000/p/r"}) {
+	if got := imagesOf(t, all); !slices.Equal(got, []string{"r.example:5000/p/r/vaultproof/suites:v0.13.0", "r.example:5000/p/r/vaultproof/prober:v0.13.0", "r.example:5000/p/r"}) {
 		t.Errorf("the images are %q", got)
 	}
 	if got := cronJob(t, all).Spec; got.Schedule != "0 22 * * 6" || *got.TimeZone != "Europe/Berlin" {
@@ -283,7 +283,7 @@ func TestCommentedComponents(t *testing.T) {
 	if !slices.Contains(args, "-baseline=/baseline/report.json") || !slices.Contains(args, "-profile=cluster-unprivileged") {
 		t.Errorf("the arguments are %q", args)
 	}
-	if got := cronJob(t, all).Spec.Schedule; got != "0 22 * * 6" || !slices.Contains(imagesOf(t, all), "r.example/vaultproof/suites:v0.12.0") {
+	if got := cronJob(t, all).Spec.Schedule; got != "0 22 * * 6" || !slices.Contains(imagesOf(t, all), "r.example/vaultproof/suites:v0.13.0") {
 		t.Errorf("it runs at %s, with %q", got, imagesOf(t, all))
 	}
 }

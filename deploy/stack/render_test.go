@@ -500,7 +500,7 @@ func TestEveryImageIsFromTheRegistry(t *testing.T) {
 func TestImagesByTheirDigests(t *testing.T) {
 	opts := testOptions()
 	digest := "sha256:" + strings.Repeat("1a", 32)
-	opts.Registry, opts.Digests = "registry.example/vault", map[string]string{"hashicorp/vault:1.21.1": digest, "vaultproof/bootstrap:v0.12.0": digest}
+	opts.Registry, opts.Digests = "registry.example/vault", map[string]string{"hashicorp/vault:1.21.1": digest, "vaultproof/bootstrap:v0.13.0": digest}
 	objects, err := render(opts, testFacts(t))
 	if err != nil {
 		t.Fatal(err)
@@ -510,7 +510,7 @@ func TestImagesByTheirDigests(t *testing.T) {
 			t.Errorf("container %s is %s", c.Name, c.Image)
 		}
 	}
-	delete(opts.Digests, "vaultproof/bootstrap:v0.12.0")
+	delete(opts.Digests, "vaultproof/bootstrap:v0.13.0")
 	if _, err := render(opts, testFacts(t)); err == nil || !strings.Contains(err.Error(), "vaultproof/bootstrap") {
 		t.Errorf("without a digest for the sidecar: %v", err)
 	}
@@ -521,9 +521,9 @@ func TestARebuiltSidecarIsPulled(t *testing.T) {
 	digest := "sha256:" + strings.Repeat("1a", 32)
 	for name, c := range map[string]struct{ registry, sidecar, want string }{
 		"by its digest":                {"registry.example/vault", digest, "registry.example/vault/vaultproof/bootstrap@" + digest},
-		"identified by another string": {"registry.example/vault", "build 7", "registry.example/vault/vaultproof/bootstrap:v0.12.0"},
-		"loaded into the nodes":        {"", digest, "vaultproof/bootstrap:v0.12.0"},
-		"not identified":               {"registry.example/vault", "", "registry.example/vault/vaultproof/bootstrap:v0.12.0"},
+		"identified by another string": {"registry.example/vault", "build 7", "registry.example/vault/vaultproof/bootstrap:v0.13.0"},
+		"loaded into the nodes":        {"", digest, "vaultproof/bootstrap:v0.13.0"},
+		"not identified":               {"registry.example/vault", "", "registry.example/vault/vaultproof/bootstrap:v0.13.0"},
 	} {
 		opts := testOptions()
 		opts.Registry, opts.Sidecar = c.registry, c.sidecar

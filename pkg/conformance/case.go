@@ -139,7 +139,7 @@ func (r *Case) Waited(what report.Wait, began time.Time) {
 	r.measurements[string(what)] += waited.Seconds()
 }
 
-// Image returns the reference from which the cluster pulls an official image, such as vaultproof/lab:v0.12.0.
+// Image returns the reference from which the cluster pulls an official image, such as vaultproof/lab:v0.13.0.
 func (r *Case) Image(official string) string { return kube.InRegistry(r.Registry, official) }
 
 // Fault records a fault for the report.

@@ -36,7 +36,7 @@ import (
 // Defaults for Options.
 const (
 	DefaultNamespace = "vaultproof-system"
-	DefaultImage     = "vaultproof/prober:v0.12.0" // only in the nodes of the kind cluster, or in the user's registry
+	DefaultImage     = "vaultproof/prober:v0.13.0" // only in the nodes of the kind cluster, or in the user's registry
 	DefaultRate      = 100                         // operations a second
 	DefaultMount     = "secret"
 )

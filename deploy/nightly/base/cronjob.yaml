@@ -40,12 +40,12 @@ spec:
           containers:
             - name: suites
               # Run `vaultproof images push REGISTRY`, and set REGISTRY in components/values/values.env.
-              image: set-your-registry.invalid/vaultproof/suites:v0.12.0
+              image: set-your-registry.invalid/vaultproof/suites:v0.13.0
               args:
                 - -test.timeout=0
                 - -namespace=vault
                 - -profile=cluster
-                - -prober-image=$(REGISTRY)/vaultproof/prober:v0.12.0
+                - -prober-image=$(REGISTRY)/vaultproof/prober:v0.13.0
                 - -trials=5
                 - -walk=1h
                 - -artifacts=/artifacts

@@ -90,7 +90,7 @@ spec:
               mountPath: /tmp
       containers:
         - name: app
-          image: vaultproof/tenantapp:v0.12.0
+          image: vaultproof/tenantapp:v0.13.0
           imagePullPolicy: IfNotPresent
           args:
             - -vault=https://vault.example.test:443

@@ -36,7 +36,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: renew
-              image: vaultproof/bootstrap:v0.12.0
+              image: vaultproof/bootstrap:v0.13.0
               imagePullPolicy: IfNotPresent
               args: ["renew-certificate"]
               resources:

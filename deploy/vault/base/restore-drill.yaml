@@ -65,7 +65,7 @@ spec:
           initContainers:
             # Copies in the drill binary, which Vault's image does not contain.
             - name: program
-              image: vaultproof/bootstrap:v0.12.0
+              image: vaultproof/bootstrap:v0.13.0
               imagePullPolicy: IfNotPresent
               command: ["/usr/local/bin/bootstrap", "restore-drill", "-copy-to=/drill/bootstrap"]
               resources: &small

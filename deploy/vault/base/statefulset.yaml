@@ -90,7 +90,7 @@ spec:
         # new addresses in /etc/hosts. It can write only a copy of the kubelet's file. This container
         # also copies the supervisor, because a second one would delay each start.
         - name: copy-hosts
-          image: vaultproof/bootstrap:v0.12.0
+          image: vaultproof/bootstrap:v0.13.0
           imagePullPolicy: IfNotPresent
           args: ["copy-files", "/run/hosts/hosts", "/run/supervisor/supervisor"]
           resources:
@@ -276,7 +276,7 @@ spec:
               mountPath: /var/run/secrets/kubernetes.io/serviceaccount
               readOnly: true
         - name: bootstrap
-          image: vaultproof/bootstrap:v0.12.0
+          image: vaultproof/bootstrap:v0.13.0
           imagePullPolicy: IfNotPresent
           ports:
             - name: status

@@ -146,7 +146,7 @@ func TestFlags(t *testing.T) {
 func TestImagesFromARegistryMirror(t *testing.T) {
 	for args, want := range map[string]string{
 		"-list":                          "",
-		"-registry registry.test/vaults": "registry.test/vaults/vaultproof/prober:v0.12.0",
+		"-registry registry.test/vaults": "registry.test/vaults/vaultproof/prober:v0.13.0",
 		"-registry registry.test -prober-image other.test/prober:v2": "other.test/prober:v2",
 	} {
 		o, err := flags(t, strings.Fields(args)...)

@@ -23,7 +23,7 @@ import (
 
 const (
 	// image contains the lab command and the sidecar built with failpoints. Vault comes from the target's image.
-	image = "vaultproof/lab:v0.12.0"
+	image = "vaultproof/lab:v0.13.0"
 	// startTimeout is how long the lab's pod may take to start: a cluster may have to add a node first.
 	startTimeout = 8 * time.Minute
 )
