@@ -108,7 +108,8 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		Vault: own, Peers: peers, Ring: ring, Markers: markers, Log: log, CustodyFailed: board.CustodyFailed, TokensLast: board.TokensLast,
 		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Policies: hcl, Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
 			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: user.Holder, Copy: c.Copy, Log: log},
-		Claim: &takeover.Watcher{User: currentUser, Dir: markers, Log: log.With("pod", c.pod)}, Stop: c.control.Restart,
+		Claim: &takeover.Watcher{User: currentUser, Dir: markers, Board: board, Log: log.With("pod", c.pod)},
+		Stop:  c.control.Restart,
 	}}
 	p.store, p.rotation = store, rotate.LockIn(c.control)
 	p.sidecar.Rotation = p.rotation

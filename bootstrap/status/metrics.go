@@ -85,7 +85,8 @@ func (m *metrics) handler() http.Handler {
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{sealedDesc, upDesc, activeDesc, readyDesc, heldDesc, unsealDesc, stateDesc, stateAtDesc, pendingDesc, pendingAge,
-		tokenTTLDesc, snapAtDesc, snapLateDesc, snapSizeDesc, futureDesc, drillBadDesc, drillDueDesc, drillLenDesc, degradedDesc, keysDesc} {
+		tokenTTLDesc, snapAtDesc, snapLateDesc, snapSizeDesc, futureDesc, drillBadDesc, drillDueDesc, drillLenDesc, degradedDesc, keysDesc,
+		warningDesc} {
 		out <- d
 	}
 }
@@ -103,6 +104,9 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	gauge(heldDesc, flag(s.Hold != ""))
 	gauge(degradedDesc, flag(s.Leadership.Degraded != ""))
 	gauge(keysDesc, flag(s.Keys.Result == KeysInvalid))
+	for kind := range s.Warnings {
+		gauge(warningDesc, 1, string(kind))
+	}
 	if s.LastUnsealSeconds > 0 {
 		gauge(unsealDesc, s.LastUnsealSeconds)
 	}

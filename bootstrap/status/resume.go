@@ -14,6 +14,8 @@ type Past struct {
 	Leadership Leadership `json:"leadership,omitzero"`
 	ReadyAt    time.Time  `json:"readyAt,omitzero"`
 	Keys       Keys       `json:"keys,omitzero"`
+	// Warnings remain until the next process has checked their causes, so that their alerts do not resolve.
+	Warnings map[WarningKind]string `json:"warnings,omitempty"`
 	// Counts holds the counters by name and label, because the process may be replaced between two scrapes.
 	Counts map[string]map[string]int `json:"counts,omitempty"`
 }
@@ -28,7 +30,7 @@ func (b *Board) Past() Past {
 	}
 	return Past{
 		State: b.status.State, Since: b.status.Since, Snapshot: b.snapshot, Leadership: b.leader, ReadyAt: b.readyAt, Counts: counts,
-		Keys: b.keys,
+		Keys: b.keys, Warnings: maps.Clone(b.warnings),
 	}
 }
 
@@ -38,6 +40,7 @@ func (b *Board) Resume(p Past) {
 	defer b.mu.Unlock()
 	b.past, b.snapshot, b.leader, b.readyAt = p, p.Snapshot, p.Leadership, p.ReadyAt
 	b.keys = p.Keys
+	maps.Copy(b.warnings, p.Warnings)
 	for name, by := range p.Counts {
 		if b.metrics.counters[name] == nil {
 			continue // from another version of the sidecar

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"maps"
 	"net/http"
 	"sync"
 	"time"
@@ -62,6 +63,8 @@ type Status struct {
 	Leadership Leadership `json:"leadership,omitzero"`
 	// Keys is omitted unless this pod is active.
 	Keys Keys `json:"keys,omitzero"`
+	// Warnings has the cause and the fix of each problem that does not stop Vault from serving.
+	Warnings map[WarningKind]string `json:"warnings,omitempty"`
 	// TokenTTLSeconds is the current TTL of each token by name; negative after expiry.
 	TokenTTLSeconds map[string]float64 `json:"tokenTTLSeconds,omitempty"`
 }
@@ -130,6 +133,7 @@ type Board struct {
 	snapshot *Snapshot
 	leader   Leadership
 	keys     Keys
+	warnings map[WarningKind]string
 	expiries map[string]time.Time // of tokens, by name
 	metrics  *metrics
 	counts   map[string]map[string]int // totals across re-execs, by counter and label
@@ -137,7 +141,7 @@ type Board struct {
 
 // NewBoard returns a board for a sidecar that has just started.
 func NewBoard(pod string) *Board {
-	b := &Board{now: time.Now, counts: map[string]map[string]int{}}
+	b := &Board{now: time.Now, counts: map[string]map[string]int{}, warnings: map[WarningKind]string{}}
 	b.metrics = newMetrics(b)
 	b.turned = b.now()
 	b.status = Status{Pod: pod, State: "starting", Why: "the sidecar has just started", Since: b.turned.UTC()}
@@ -219,6 +223,7 @@ func (b *Board) get() Status {
 	s.Labels, s.TokenTTLSeconds = b.labels.copy(), nil
 	s.Leadership = b.leader
 	s.Keys = b.keys
+	s.Warnings = maps.Clone(b.warnings)
 	s.Snapshot = b.snapshot.forRole(s.Role)
 	if len(b.expiries) > 0 {
 		s.TokenTTLSeconds = map[string]float64{}

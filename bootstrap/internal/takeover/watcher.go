@@ -10,6 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
 // refreshTimeout is how long an unreadable claim delays an unseal.
@@ -28,9 +29,10 @@ type State struct {
 // Watcher watches the claim for a sidecar. It is safe for concurrent use.
 type Watcher struct {
 	// User is called for each read, so that a new CA of the cluster gives the sidecar the same name as a command.
-	User func() keys.User
-	Dir  *storage.Dir // nil without storage markers
-	Log  *slog.Logger
+	User  func() keys.User
+	Dir   *storage.Dir // nil without storage markers
+	Board *status.Board
+	Log   *slog.Logger
 
 	mu      sync.Mutex
 	vault   Vault
