@@ -29,8 +29,7 @@ var _ = registerUndo(kindSecretVersion, func(ctx context.Context, r *recovery, r
 // Versions is the part of the key store API that CustodyLoss uses. custody.Client implements it.
 type Versions interface {
 	Versions(ctx context.Context, id string) ([]custody.Version, error)
-	Disable(ctx context.Context, id, version string) error
-	Enable(ctx context.Context, id, version string) error
+	SetEnabled(ctx context.Context, id string, v custody.Version, enabled bool) (etag string, err error)
 }
 
 // CustodyLoss makes secrets unreadable by disabling their versions. Nothing is
@@ -79,18 +78,10 @@ func (l *versionsDisabled) disable(ctx context.Context) error {
 			if v.State != custody.Enabled {
 				continue
 			}
-			ref := Ref{Kind: kindSecretVersion, Namespace: id, Name: v.Name}
-			if err := l.fault.Journal.Begin(ref); err != nil {
-				return err
-			}
-			l.disabled = append(l.disabled, ref)
-			//lint:ignore ownership the user agreed to this fault, whose undo enables the version again
-			if err := l.fault.Custody.Disable(ctx, id, v.Name); err != nil {
+			err := l.disableVersion(ctx, id, v)
+			if err != nil {
 				return fmt.Errorf("disabling version %s of %s: %w", v.Name, id, err)
 			}
-		}
-		if err := l.recordEtags(ctx, id); err != nil {
-			return err
 		}
 	}
 	if len(l.disabled) == 0 {
@@ -99,73 +90,114 @@ func (l *versionsDisabled) disable(ctx context.Context) error {
 	return nil
 }
 
-// recordEtags adds the etags of a secret's disabled versions to the journal.
-func (l *versionsDisabled) recordEtags(ctx context.Context, id string) error {
-	versions, err := l.fault.Custody.Versions(ctx, id)
+// disableVersion passes the listed etag, so that an outdated list cannot make the undo enable a version that an
+// operator has just disabled.
+func (l *versionsDisabled) disableVersion(ctx context.Context, id string, v custody.Version) error {
+	journal, ref := l.fault.Journal, Ref{Kind: kindSecretVersion, Namespace: id, Name: v.Name}
+	err := journal.Begin(ref)
 	if err != nil {
-		return fmt.Errorf("listing the versions of %s after disabling them: %w", id, err)
+		return err
 	}
-	for _, v := range versions {
-		i := slices.IndexFunc(l.disabled, func(ref Ref) bool { return ref.Namespace == id && ref.Name == v.Name })
-		if i >= 0 && v.State == custody.Disabled { // the list can lag behind
-			err = errors.Join(err, l.fault.Journal.amend(&l.disabled[i], v.Etag))
-		}
+	etag, err := l.fault.Custody.SetEnabled(ctx, id, v, false)
+	if errors.Is(err, custody.ErrDenied) || errors.Is(err, custody.ErrState) { // any other error may follow the change
+		return errors.Join(err, journal.Done(ref))
 	}
+	if err == nil {
+		err = journal.amend(&ref, etag)
+	}
+	l.disabled = append(l.disabled, ref)
 	return err
 }
 
-// Witness lists the versions again and checks that none is enabled.
+// Witness waits until no version is listed as enabled.
 func (l *versionsDisabled) Witness(ctx context.Context) (Witness, error) {
-	for _, id := range l.fault.Secrets {
-		versions, err := l.fault.Custody.Versions(ctx, id)
-		if err != nil {
-			return Witness{}, fmt.Errorf("%w: the versions of %s cannot be listed: %w", ErrNoWitness, id, err)
-		}
-		for _, v := range versions {
-			if v.State == custody.Enabled {
-				return Witness{}, fmt.Errorf("%w: version %s of %s is still enabled", ErrNoWitness, v.Name, id)
+	return l.fault.awaitListed(ctx, false)
+}
+
+// AwaitEnabled waits until the undo is visible. Until then, a pod may be unable to read the keys.
+func (f *CustodyLoss) AwaitEnabled(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
+	defer cancel()
+	_, err := f.awaitListed(ctx, true)
+	return err
+}
+
+// awaitListed polls until each secret has an enabled version, or none has. Secret Manager's lists lag behind a change.
+func (f *CustodyLoss) awaitListed(ctx context.Context, enabled bool) (Witness, error) {
+	lists := map[bool]string{true: "lists an enabled version of ", false: "lists no enabled version of "}
+	// A project may send only 600 list requests per minute.
+	poll := witnessPoll{where: "the key store ", unseen: "did not respond in time", every: 2 * time.Second}
+	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
+		for _, id := range f.Secrets {
+			versions, err := f.Custody.Versions(ctx, id)
+			if err != nil {
+				return "", false, fmt.Errorf("cannot list the versions of %s: %w", id, err)
+			}
+			found := slices.ContainsFunc(versions, func(v custody.Version) bool { return v.State == custody.Enabled })
+			if found != enabled {
+				return "still " + lists[found] + id, false, nil
 			}
 		}
-	}
-	return Witness{Evidence: "the key store lists no enabled version of " + l.fault.Target(), At: time.Now()}, nil
+		return lists[enabled] + f.Target(), true, nil
+	})
 }
 
 // Recover enables the versions again and is idempotent. A version that cannot be enabled stays in the journal.
 func (l *versionsDisabled) Recover(ctx context.Context) error {
 	var errs []error
-	for _, ref := range l.disabled {
+	l.disabled = slices.DeleteFunc(l.disabled, func(ref Ref) bool {
 		_, err := enableVersion(ctx, l.fault.Custody, ref)
-		errs = append(errs, l.fault.Journal.finish(ref, err))
-	}
+		err = l.fault.Journal.finish(ref, err)
+		errs = append(errs, err)
+		return err == nil
+	})
 	return errors.Join(errs...)
 }
 
-// enableVersion undoes a journal entry of kindSecretVersion and reports whether it changed anything. A
-// version that is already enabled or no longer exists is left unchanged. So is one that an operator has disabled again,
-// with an error.
+// enableVersion undoes a journal entry of kindSecretVersion and reports whether it enabled the version. It does not ask
+// for the state first, because a list can still show the version as enabled.
 func enableVersion(ctx context.Context, store Versions, ref Ref) (enabled bool, err error) {
-	versions, err := store.Versions(ctx, ref.Namespace)
-	if errors.Is(err, custody.ErrNotFound) {
+	_, err = store.SetEnabled(ctx, ref.Namespace, custody.Version{Name: ref.Name, Etag: ref.Detail}, true)
+	switch {
+	case errors.Is(err, custody.ErrNotFound):
 		return false, nil
+	case errors.Is(err, custody.ErrState):
+		return false, checkChangedVersion(ctx, store, ref)
+	case err != nil:
+		return false, fmt.Errorf("re-enabling version %s of secret %s, which Vault may need to unseal: %w",
+			ref.Name, ref.Namespace, err)
 	}
+	return true, nil
+}
+
+// checkChangedVersion is for a version that has changed since the run disabled it. It returns nil if the version is
+// enabled or destroyed, and an [owned.Kept] if an operator has disabled it again.
+func checkChangedVersion(ctx context.Context, store Versions, ref Ref) error {
+	versions, err := store.Versions(ctx, ref.Namespace)
 	if err != nil {
-		return false, fmt.Errorf("reading the state of %s: %w", ref, err)
+		return fmt.Errorf("reading the state of %s: %w", ref, err)
 	}
+	var listed custody.Version
 	for _, v := range versions {
-		if v.Name != ref.Name || v.State != custody.Disabled {
-			continue
+		if v.Name == ref.Name {
+			listed = v
 		}
-		if ref.Detail != "" && v.Etag != "" && v.Etag != ref.Detail {
-			return false, &owned.Kept{
-				Object: ref.String(), Reason: "it was enabled and disabled again after the run disabled it",
-				Command: manualCommand("gcloud", "secrets", "versions", "enable", ref.Name, "--secret", ref.Namespace),
-			}
-		}
-		if err := store.Enable(ctx, ref.Namespace, ref.Name); err != nil {
-			return enabled, fmt.Errorf("re-enabling version %s of secret %s, which Vault may need to unseal: %w",
-				ref.Name, ref.Namespace, err)
-		}
-		enabled = true
 	}
-	return enabled, nil
+	enable := manualCommand("gcloud", "secrets", "versions", "enable", ref.Name, "--secret", ref.Namespace)
+	switch {
+	case listed.State == custody.Destroyed:
+		return nil
+	case listed.Etag == "" || listed.Etag == ref.Detail: // the list is outdated
+	case listed.State == custody.Disabled:
+		return &owned.Kept{
+			Object: ref.String(), Reason: "it was enabled and disabled again after the run disabled it", Command: enable,
+		}
+	default: // this succeeds only if the list is current
+		_, err = store.SetEnabled(ctx, ref.Namespace, listed, true)
+		if !errors.Is(err, custody.ErrState) {
+			return err
+		}
+	}
+	return fmt.Errorf("%s was changed after the run disabled it, and the key store does not list its new state yet: "+
+		"run `vaultproof recover` in a few minutes, or `%s`", ref, enable)
 }

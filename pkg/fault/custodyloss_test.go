@@ -5,16 +5,23 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
-// fakeVersions is an in-memory key store. refuse holds the error that Disable returns for a secret.
+// fakeVersions is an in-memory key store. refuse holds the error that a change of a secret returns.
 type fakeVersions struct {
-	state          map[string][]custody.Version
-	refuse         map[string]error
-	ignoresDisable bool // Disable succeeds without any effect
+	state  map[string][]custody.Version
+	refuse map[string]error
+	// listed, if set, is the outdated state that lists return.
+	listed map[string][]custody.Version
 }
 
 func (f *fakeVersions) Versions(_ context.Context, id string) ([]custody.Version, error) {
@@ -22,34 +29,41 @@ func (f *fakeVersions) Versions(_ context.Context, id string) ([]custody.Version
 	if !ok {
 		return nil, custody.ErrNotFound
 	}
-	return v, nil
-}
-
-func (f *fakeVersions) set(id, version string, s custody.State) {
-	for i, v := range f.state[id] {
-		if v.Name == version {
-			f.state[id][i].State, f.state[id][i].Etag = s, v.Etag+"+"
-		}
+	if f.listed != nil {
+		v = f.listed[id]
 	}
+	return slices.Clone(v), nil
 }
 
-func (f *fakeVersions) Disable(_ context.Context, id, version string) error {
-	if err := f.refuse[id]; err != nil || f.ignoresDisable {
-		return err
+func (f *fakeVersions) SetEnabled(_ context.Context, id string, v custody.Version, enabled bool) (string, error) {
+	i := slices.IndexFunc(f.state[id], func(stored custody.Version) bool { return stored.Name == v.Name })
+	switch {
+	case f.refuse[id] != nil:
+		return "", f.refuse[id]
+	case i < 0:
+		return "", custody.ErrNotFound
 	}
-	f.set(id, version, custody.Disabled)
-	return nil
+	stored := &f.state[id][i]
+	if stored.State == custody.Destroyed || v.Etag != "" && v.Etag != stored.Etag {
+		return "", custody.ErrState
+	}
+	stored.State, stored.Etag = custody.Disabled, stored.Etag+"+"
+	if enabled {
+		stored.State = custody.Enabled
+	}
+	return stored.Etag, nil
 }
 
-func (f *fakeVersions) Enable(_ context.Context, id, version string) error {
-	f.set(id, version, custody.Enabled)
-	return nil
+// change is an operator's change of version 1 of share-1.
+func (f *fakeVersions) change(t *testing.T, enabled bool) {
+	_, err := f.SetEnabled(t.Context(), "share-1", custody.Version{Name: "1"}, enabled)
+	testutil.Must(t, err)
 }
 
 func twoShares() *fakeVersions {
 	return &fakeVersions{state: map[string][]custody.Version{
-		"share-0": {{Name: "2", State: custody.Enabled}, {Name: "1", State: custody.Disabled}},
-		"share-1": {{Name: "1", State: custody.Enabled}},
+		"share-0": {{Name: "2", State: custody.Enabled, Etag: "a"}, {Name: "1", State: custody.Disabled, Etag: "b"}},
+		"share-1": {{Name: "1", State: custody.Enabled, Etag: "c"}},
 	}}
 }
 
@@ -99,16 +113,74 @@ func TestCustodyLossIsInjectedAndRecovered(t *testing.T) {
 	}
 }
 
-func TestCustodyLossWithoutEffectHasNoWitness(t *testing.T) {
+func TestCustodyLossIsUndoneWhileTheListLags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewWithT(t)
+		store := twoShares()
+		store.listed = twoShares().state
+		journal, open := journalled(t)
+		lost, err := (&CustodyLoss{Custody: store, Journal: journal, Secrets: []string{"share-1"}}).Inject(t.Context())
+		g.Expect(err).NotTo(HaveOccurred())
+		_, err = AwaitWitness(t.Context(), lost)
+		g.Expect(err).To(MatchError(ErrNoWitness))
+		g.Expect(lost.Recover(t.Context())).To(Succeed())
+		g.Expect(lost.Recover(t.Context())).To(Succeed())
+		g.Expect(store.state["share-1"][0].State).To(Equal(custody.Enabled))
+		g.Expect(open()).To(BeEmpty())
+	})
+}
+
+// catchingUp is a key store whose lists are outdated until a time.
+type catchingUp struct {
+	*fakeVersions
+	at time.Time
+}
+
+func (c catchingUp) Versions(ctx context.Context, id string) ([]custody.Version, error) {
+	if time.Now().After(c.at) {
+		c.listed = nil
+	}
+	return c.fakeVersions.Versions(ctx, id)
+}
+
+func TestCustodyLossWaitsForTheList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewWithT(t)
+		store := catchingUp{twoShares(), time.Now().Add(20 * time.Second)}
+		store.listed = twoShares().state
+		loss := &CustodyLoss{Custody: store, Secrets: []string{"share-1"}}
+		lost, err := loss.Inject(t.Context())
+		g.Expect(err).NotTo(HaveOccurred())
+		witness, err := AwaitWitness(t.Context(), lost)
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(witness.At).To(BeTemporally(">", store.at))
+		g.Expect(loss.AwaitEnabled(t.Context())).To(MatchError(ContainSubstring("still lists no enabled version of share-1")))
+		g.Expect(lost.Recover(t.Context())).To(Succeed())
+		g.Expect(loss.AwaitEnabled(t.Context())).To(Succeed())
+	})
+}
+
+func TestCustodyLossKeepsAnOperatorsChangesThatAreNotListedYet(t *testing.T) {
+	g := NewWithT(t)
 	store := twoShares()
-	store.ignoresDisable = true
-	lost, err := (&CustodyLoss{Custody: store, Secrets: []string{"share-1"}}).Inject(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := lost.Witness(t.Context()); !errors.Is(err, ErrNoWitness) {
-		t.Errorf("%v, want ErrNoWitness", err)
-	}
+	store.listed = twoShares().state
+	journal, open := journalled(t)
+	loss := &CustodyLoss{Custody: store, Journal: journal, Secrets: []string{"share-1"}}
+	lost, err := loss.Inject(t.Context())
+	g.Expect(err).NotTo(HaveOccurred())
+	store.change(t, true)
+	store.change(t, false)
+	g.Expect(lost.Recover(t.Context())).To(MatchError(ContainSubstring("does not list its new state yet")))
+	g.Expect(open()).To(HaveLen(1))
+
+	_, err = loss.Inject(t.Context())
+	g.Expect(err).To(MatchError(custody.ErrState))
+	g.Expect(store.state["share-1"][0].State).To(Equal(custody.Disabled))
+
+	store.change(t, true)
+	store.listed = nil
+	g.Expect(lost.Recover(t.Context())).To(Succeed())
+	g.Expect(open()).To(BeEmpty())
 }
 
 func TestCustodyLossThatIsRefusedIsUndone(t *testing.T) {
@@ -135,7 +207,7 @@ func TestEnableVersionReportsWhetherItChangedAnything(t *testing.T) {
 		{Namespace: "share-0", Name: "1"}: true,
 		{Namespace: "gone", Name: "1"}:    false,
 		{Namespace: "share-0", Name: "9"}: false,
-		{Namespace: "share-1", Name: "1"}: false, // it is enabled
+		{Namespace: "share-1", Name: "1", Detail: "earlier"}: false, // an operator has enabled it
 	} {
 		if enabled, err := enableVersion(t.Context(), twoShares(), ref); err != nil || enabled != want {
 			t.Errorf("%v: enabled %v (%v), want %v", ref, enabled, err, want)

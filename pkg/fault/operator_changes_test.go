@@ -199,8 +199,8 @@ func TestRecoverKeepsAVersionThatWasDisabledAgain(t *testing.T) {
 	env, dir := killedRun(t, client)
 	_, err := (&CustodyLoss{Custody: store, Journal: env.Journal, Secrets: []string{"share-1"}}).Inject(t.Context())
 	testutil.Must(t, err)
-	testutil.Must(t, store.Enable(t.Context(), "share-1", "1"))
-	testutil.Must(t, store.Disable(t.Context(), "share-1", "1"))
+	store.change(t, true)
+	store.change(t, false)
 	expectKept(t, client, dir, Means{Versions: store}, "gcloud secrets versions enable 1 --secret share-1")
 }
 

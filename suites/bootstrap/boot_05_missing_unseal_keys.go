@@ -73,6 +73,7 @@ var _ = conformance.Assert(boot05, conformance.Conformance, func(ctx ginkgo.Spec
 
 	r.By("enabling the unseal keys and waiting for Vault to be healthy")
 	conformance.Prepare(loss.Undo(ctx))
+	conformance.Prepare(keys.AwaitEnabled(ctx))
 	restored := time.Now()
 	recovery, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()

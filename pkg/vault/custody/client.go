@@ -327,18 +327,34 @@ func (c *Client) List(ctx context.Context) ([]string, error) {
 
 // Disable implements Store.
 func (c *Client) Disable(ctx context.Context, id, version string) error {
-	return attempt(ctx, "disable", c.version(id, version), nil, func(ctx context.Context) error {
-		_, err := c.api.DisableSecretVersion(ctx, &secretmanagerpb.DisableSecretVersionRequest{Name: c.version(id, version)})
-		return err
-	})
+	_, err := c.SetEnabled(ctx, id, Version{Name: version}, false)
+	return err
 }
 
 // Enable makes a disabled version readable again.
 func (c *Client) Enable(ctx context.Context, id, version string) error {
-	return attempt(ctx, "enable", c.version(id, version), nil, func(ctx context.Context) error {
-		_, err := c.api.EnableSecretVersion(ctx, &secretmanagerpb.EnableSecretVersionRequest{Name: c.version(id, version)})
+	_, err := c.SetEnabled(ctx, id, Version{Name: version}, true)
+	return err
+}
+
+// SetEnabled enables or disables a version, and returns its new etag. If the version's Etag is set and no longer
+// current, it changes nothing and returns ErrState, as it does for a destroyed version. Unlike a list, which can be
+// outdated, the etag therefore shows reliably that no other client has changed the version.
+func (c *Client) SetEnabled(ctx context.Context, id string, v Version, enabled bool) (etag string, err error) {
+	name, op := c.version(id, v.Name), "disable"
+	if enabled {
+		op = "enable"
+	}
+	var changed *secretmanagerpb.SecretVersion
+	err = attempt(ctx, op, name, nil, func(ctx context.Context) (err error) {
+		if enabled {
+			changed, err = c.api.EnableSecretVersion(ctx, &secretmanagerpb.EnableSecretVersionRequest{Name: name, Etag: v.Etag})
+			return err
+		}
+		changed, err = c.api.DisableSecretVersion(ctx, &secretmanagerpb.DisableSecretVersionRequest{Name: name, Etag: v.Etag})
 		return err
 	})
+	return changed.GetEtag(), err
 }
 
 // Destroy implements Store.

@@ -14,11 +14,11 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
-	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/target/places"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
 
@@ -60,7 +60,7 @@ func TestRotateTheKeys(t *testing.T) {
 	s.Expect(passed.ExitCode()).To(BeZero(), passed.Output())
 
 	// Without the newest versions, the key store is as after a manual rekey whose keys were not stored.
-	store := s.vault.Custody.(fault.Versions)
+	store := s.vault.Custody.(*custody.Client)
 	for i := range 5 {
 		id := fmt.Sprint(s.vault.CustodyPrefix, "-", target.ShareSecret, i)
 		versions, err := store.Versions(t.Context(), id)
