@@ -6,6 +6,8 @@ package failpoint
 import (
 	"flag"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"strings"
 	"sync"
@@ -31,6 +33,7 @@ func Hit(name string) {
 			panic(err) // a test without its record proves nothing
 		}
 	}
+	awaitTest(name)
 	if name == at {
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 		select {}
@@ -38,6 +41,22 @@ func Hit(name string) {
 	if chosen, ok := strings.CutPrefix(at, "term:"); ok && name == chosen {
 		stopped.Do(func() { _ = syscall.Kill(os.Getpid(), syscall.SIGTERM) })
 	}
+}
+
+// awaitTest reports a failpoint to the test that listens on the Unix socket FAILPOINT_SOCKET, and waits until it closes
+// the connection. The test can inject any fault in the meantime.
+func awaitTest(name string) {
+	socket := os.Getenv("FAILPOINT_SOCKET")
+	if socket == "" {
+		return
+	}
+	conn, err := net.Dial("unix", socket)
+	if err != nil {
+		panic(err) // the test would miss its moment
+	}
+	defer conn.Close()
+	fmt.Fprintln(conn, name)
+	_, _ = io.Copy(io.Discard, conn) // an error also means that the test has closed it
 }
 
 func write(name string) error {

@@ -19,7 +19,7 @@ import (
 // insideVariable marks the process that runs in the namespace.
 const insideVariable = "TESTNET_INSIDE"
 
-// Isolated runs the body of a top-level test in a new process, in its own network namespace.
+// Isolated runs the body of a top-level test in a new process, in its own network and mount namespaces.
 func Isolated(t *testing.T, body func(*testing.T)) {
 	t.Helper()
 	testprogram.Integration(t)
@@ -29,7 +29,7 @@ func Isolated(t *testing.T, body func(*testing.T)) {
 		return
 	}
 	unshare, ip := testprogram.System(t, "unshare"), testprogram.System(t, "ip")
-	enter := []string{"--net", "sh", "-c", `"$0" link set lo up && exec "$@"`, ip}
+	enter := []string{"--net", "--mount", "sh", "-c", `"$0" link set lo up && exec "$@"`, ip}
 	if os.Getuid() != 0 {
 		enter = slices.Insert(enter, 0, "--map-root-user")
 	}
