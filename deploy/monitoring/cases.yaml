@@ -30,6 +30,30 @@ cases:
       vaultproof_held{namespace="vault",pod="vault-1"}: '0x12'
     fires: 1m
 
+  - name: a clone serves next to production
+    alert: VaultSecondDeployment
+    series: {'vaultproof_warning{kind="second-vault",namespace="vault",pod="vault-0"}': _x4 1x12}
+    fires: 3m
+  - name: a restore supersedes the old Vault
+    alert: VaultSecondDeployment
+    series: {'vaultproof_warning{kind="second-vault",namespace="vault",pod="vault-0"}': _x4 1 stale _x12}
+
+  - name: a certificate does not match its key
+    alert: VaultMountedFileInvalid
+    series: {'vaultproof_warning{kind="mounted-file",namespace="vault",pod="vault-0"}': 1x24}
+    fires: 5m
+  - name: the key is updated two minutes after its certificate
+    alert: VaultMountedFileInvalid
+    series: {'vaultproof_warning{kind="mounted-file",namespace="vault",pod="vault-0"}': 1x8 stale _x16}
+
+  - name: a rotation is not repeated after its interruption
+    alert: VaultSidecarWarning
+    series: {'vaultproof_warning{kind="outdated-keys",namespace="vault",pod="vault-0"}': 1x44}
+    fires: 10m
+  - name: a warning has an alert of its own
+    alert: VaultSidecarWarning
+    series: {'vaultproof_warning{kind="second-vault",namespace="vault",pod="vault-0"}': 1x44}
+
   - name: a hold is set
     alert: VaultHeld
     series: {'vaultproof_held{namespace="vault",pod="vault-0"}': 0x3 1x8}

@@ -32,7 +32,34 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The keys in the key store do not match Vault in {{ $labels.namespace }}. With a Shamir seal, a pod that restarts stays sealed."
-          action: "Do not restart any pod. Store the keys of a manual rekey, or enable their versions. /status on port 8210 of pod {{ $labels.pod }} names the secrets."
+          action: "Do not restart any pod. /status on port 8210 of pod {{ $labels.pod }} has the cause and the fix, such as storing the keys of a manual rekey or enabling their versions."
+
+      # Each can revoke the other's leases, and their data diverges. The wait covers a restore that supersedes the other.
+      - alert: VaultSecondDeployment
+        expr: max by (namespace) (vaultproof_warning{kind="second-vault"}) == 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "Another Vault may be serving from the same data as the one in {{ $labels.namespace }}."
+          action: "Remove the clone, or take over from it. The warnings in /status on port 8210 of any Vault pod have both commands."
+
+      # Running pods keep the last valid version. The wait covers an update of a Secret in two steps.
+      - alert: VaultMountedFileInvalid
+        expr: max by (namespace) (vaultproof_warning{kind="mounted-file"}) == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A file that the Vault pods in {{ $labels.namespace }} mount is missing or invalid. A pod that restarts may not start."
+          action: "Do not restart any pod. Fix the Secret or ConfigMap of the file that the warnings in /status on port 8210 name."
+
+      # Such as a rotation that did not complete. The wait covers a whole rotation, and the restarts that repair one.
+      - alert: VaultSidecarWarning
+        expr: max by (namespace, kind) (vaultproof_warning{kind!~"second-vault|mounted-file"}) == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The sidecars in {{ $labels.namespace }} report the warning {{ $labels.kind }}."
+          action: "The warnings in /status on port 8210 of the Vault pods have the cause and the fix."
 
       # An admin sealed the pod deliberately. This is a reminder to release it.
       - alert: VaultHeld

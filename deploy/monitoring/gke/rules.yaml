@@ -24,15 +24,46 @@ spec:
         severity: page
     - alert: VaultStoredKeysInvalid
       annotations:
-        action: Do not restart any pod. Store the keys of a manual rekey, or enable
-          their versions. /status on port 8210 of pod {{ $labels.pod }} names the
-          secrets.
+        action: Do not restart any pod. /status on port 8210 of pod {{ $labels.pod
+          }} has the cause and the fix, such as storing the keys of a manual rekey
+          or enabling their versions.
         summary: The keys in the key store do not match Vault in {{ $labels.namespace
           }}. With a Shamir seal, a pod that restarts stays sealed.
       expr: vaultproof_keys_invalid == 1
       for: 6m
       labels:
         severity: page
+    - alert: VaultSecondDeployment
+      annotations:
+        action: Remove the clone, or take over from it. The warnings in /status on
+          port 8210 of any Vault pod have both commands.
+        summary: Another Vault may be serving from the same data as the one in {{
+          $labels.namespace }}.
+      expr: max by (namespace) (vaultproof_warning{kind="second-vault"}) == 1
+      for: 2m
+      labels:
+        severity: page
+    - alert: VaultMountedFileInvalid
+      annotations:
+        action: Do not restart any pod. Fix the Secret or ConfigMap of the file that
+          the warnings in /status on port 8210 name.
+        summary: A file that the Vault pods in {{ $labels.namespace }} mount is missing
+          or invalid. A pod that restarts may not start.
+      expr: max by (namespace) (vaultproof_warning{kind="mounted-file"}) == 1
+      for: 5m
+      labels:
+        severity: page
+    - alert: VaultSidecarWarning
+      annotations:
+        action: The warnings in /status on port 8210 of the Vault pods have the cause
+          and the fix.
+        summary: The sidecars in {{ $labels.namespace }} report the warning {{ $labels.kind
+          }}.
+      expr: max by (namespace, kind) (vaultproof_warning{kind!~"second-vault|mounted-file"})
+        == 1
+      for: 10m
+      labels:
+        severity: ticket
     - alert: VaultHeld
       annotations:
         action: To unseal it, remove the vaultproof.dev/hold annotation from the pod.
