@@ -56,6 +56,7 @@ func TestAutoUnsealLifeCycle(t *testing.T) {
 		p.wantKeys(status.KeysInvalid, "neither generate a root token")
 		r.store(recoveryKeys)
 		p.wantKeys(status.KeysVerified, "")
+		r.wantRawDeviceRefused(t, p, root, "-kms-key", secretmanagertest.SealKey)
 
 		for mode, diagnosis := range map[secretmanager.FaultMode]func(status.Status) bool{
 			secretmanager.FaultUnavailable: explains("waiting", "Cloud KMS is unreachable"),
@@ -100,7 +101,7 @@ func TestAutoUnsealLifeCycle(t *testing.T) {
 
 		must(t, root.Auth().Token().RevokeOrphan(root.Token()))
 		breakGlass := func(more ...string) error {
-			flags := append(p.connectArgs(), more...)
+			flags := slices.Concat(p.connectArgs(), []string{"-kms-key", secretmanagertest.SealKey}, more)
 			return breakglass.Main(t.Context(), flags, func(string) (string, bool) { return "", false }, slog.New(slog.DiscardHandler))
 		}
 		testutil.WantError(t, "break-glass without the keys", breakGlass(), "--keys-file")

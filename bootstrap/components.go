@@ -113,7 +113,8 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	}}
 	p.store, p.rotation = store, rotate.LockIn(c.control)
 	p.sidecar.Rotation = p.rotation
-	p.keyCheck = &keycheck.Checker{Vault: own, Ring: ring, Board: board, Log: log.With("pod", c.pod)}
+	p.keyCheck = &keycheck.Checker{Vault: own, Board: board,
+		Verifier: keycheck.Verifier{Ring: ring, Log: log.With("pod", c.pod)}}
 	p.quorum = &quorum.Observer{Pod: c.pod, Vault: own, Peers: peers, Kube: client, Control: c.control}
 	p.sidecar.LostPeers = p.quorum.LostPeers
 	switch {
@@ -134,6 +135,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		err = c.autoUnseal(ctx, &p)
 	}
 	if err == nil {
+		c.checkKeys(&p)
 		err = c.watchLeader(&p, fresh, board)
 	}
 	if err != nil {

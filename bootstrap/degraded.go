@@ -1,16 +1,11 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"net"
-	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
-	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/rotate"
-	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
-	"github.com/vaultproof/vaultproof/bootstrap/internal/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
@@ -32,12 +27,7 @@ func (c *config) watchLeader(p *parts, fresh *vault.Client, board *status.Board)
 		w.Sidecars = append(w.Sidecars, client)
 	}
 	w.Threshold.Store(int64(o.Threshold))
-	w.CanUnseal = func(ctx context.Context) error {
-		if o.AutoUnseal == nil && board.Keys().Result == status.KeysInvalid {
-			return errors.New("the unseal keys in the key store do not match it")
-		}
-		return canUnseal(ctx, o, int(w.Threshold.Load()))
-	}
+	w.CanUnseal = p.keyCheck.CanRestart
 	w.TakesSnapshot = func() bool { return p.taker != nil && p.taker.Busy() }
 	w.MayMove = func() error {
 		if !c.moveLeader {
@@ -50,23 +40,4 @@ func (c *config) watchLeader(p *parts, fresh *vault.Client, board *status.Board)
 	}
 	p.watcher, p.gate.Examined = w, true
 	return nil
-}
-
-// canUnseal also fails without the API server, because the Service would not follow a new leader.
-func canUnseal(ctx context.Context, o sidecar.Options, threshold int) error {
-	annotations, err := o.Self.Annotations(ctx)
-	if err != nil {
-		return err
-	}
-	_, held := annotations[machine.HoldAnnotation]
-	if held {
-		return errors.New("it has the annotation " + machine.HoldAnnotation)
-	}
-	if o.AutoUnseal != nil {
-		return o.AutoUnseal.Key.Check(ctx)
-	}
-	defer o.Log.Info("tested the unseal keys") // explains the reads to OPS-03
-	opener := &seal.Opener{Shares: o.Ring, N: o.Shares}
-	defer opener.Wipe()
-	return opener.Fetch(ctx, threshold, time.Now())
 }

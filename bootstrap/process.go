@@ -105,6 +105,7 @@ func (p *process) decided(ctx context.Context, t machine.Turn) {
 		p.fence.Role(t.Facts.Role == machine.Active)
 	}
 	p.keyCheck.Role(worthTaking(t.Facts))
+	p.keyCheck.Observe(t.Facts)
 	if p.taker != nil {
 		p.taker.Role(worthTaking(t.Facts))
 	}

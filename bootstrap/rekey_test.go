@@ -45,7 +45,7 @@ func TestPodThatMissedARekey(t *testing.T) {
 	r.Fault(secretmanager.Fault{Mode: secretmanager.FaultUnavailable, Secret: r.Ring.Share(4)})
 	active.wantKeys(status.KeysInvalid, "a pod that restarts stays sealed")
 	r.Heal()
-	testutil.WantError(t, "a rotation without the keys", active.rotate(), "Restart no pod")
+	testutil.WantError(t, "a rotation without the keys", active.rotate(), "Do not restart any pod")
 	r.store(rekeyedTo)
 	active.wantKeys(status.KeysVerified, "")
 	rekeyed, err := active.Client("").Sys().Leader()

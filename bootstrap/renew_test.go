@@ -188,6 +188,7 @@ func (p *pod) breakGlass() {
 		"VAULT_ADDR": p.URL(), "VAULT_CA": r.Path("ca.crt"), "SHARES": strconv.Itoa(r.Ring.Shares),
 		"CUSTODY_ENDPOINT": r.Custody.Endpoint, "CUSTODY_PROJECT": secretmanagertest.Project, "CUSTODY_AUDIENCE": secretmanagertest.Audience,
 		"CUSTODY_CA": r.Path("custody-ca.crt"), "CUSTODY_TOKEN_FILE": r.Path("token"),
+		"CONTROL_DIR": string(p.container.Control()),
 	}
 	ctx, cancel := context.WithTimeout(r.T.Context(), settle)
 	defer cancel()

@@ -156,7 +156,8 @@ func (p *pod) args() []string {
 // connectArgs are the flags that locate Vault and the key store.
 func (p *pod) connectArgs() []string {
 	args := p.args()
-	return slices.Concat(args[:4], args[6:slices.Index(args, "-listen")]) // without -pod-name
+	return slices.Concat(args[:4], args[6:slices.Index(args, "-listen")], // without -pod-name
+		[]string{"-control-dir", string(p.container.Control())})
 }
 
 // startSidecar runs the sidecar in the test's process, as main would.

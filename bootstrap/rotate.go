@@ -22,6 +22,7 @@ func rotateKeys(ctx context.Context, args []string, log *slog.Logger) error {
 	defer p.close()
 	o := p.sidecar
 	rotation := rotate.Rotation{Vault: o.Vault, Peers: o.Peers, Ring: o.Ring, Threshold: o.Threshold, Log: log,
-		Lock: p.rotation, User: o.Claim.User(), Store: p.store, Provisioner: o.Provisioner, Taker: p.taker}
+		Lock: p.rotation, User: o.Claim.User(), Store: p.store, Provisioner: o.Provisioner, Taker: p.taker,
+		Control: c.control, KMS: p.keyCheck.KMS, Verify: p.keyCheck.Verify}
 	return rotation.Run(ctx)
 }

@@ -33,14 +33,7 @@ func sweep(t *testing.T, vault string, kms bool) {
 }
 
 func (r *rotationRig) sweep(t *testing.T, binary string) {
-	for _, p := range r.pods[1:] {
-		p.startVault()
-		p.startSidecar()
-	}
-	testutil.Eventually(t, "all pods vote", func() bool {
-		_, voters, _ := r.active().Raft(r.operator)
-		return len(voters) == len(r.pods)
-	})
+	r.startStandbys()
 	r.refusals(t)
 	must(t, r.run(binary, "-failpoints-record", r.Path("moments")))
 	recorded, err := os.ReadFile(r.Path("moments"))

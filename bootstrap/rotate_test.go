@@ -2,13 +2,10 @@ package main
 
 import (
 	"bytes"
-	"compress/gzip"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -22,7 +19,9 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/rotate"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
@@ -87,6 +86,7 @@ func newRotationRig(t *testing.T, pods int, program string, kms bool) *rotationR
 }
 
 // skipTheWait deletes the upgrade key as soon as it appears, until stop is called. Vault does so after two minutes.
+// The standbys thus miss the new encryption key, which is hidden from their sidecars, because those would restart them.
 func (r *rotationRig) skipTheWait(active *pod) (stop func()) {
 	ctx, cancel := context.WithCancel(r.T.Context())
 	raw := active.Client(r.operator).Logical()
@@ -100,6 +100,9 @@ func (r *rotationRig) skipTheWait(active *pod) (stop func()) {
 			terms, _ := list.Data["keys"].([]any)
 			for _, term := range terms {
 				_, _ = raw.Delete(fmt.Sprint("sys/raw/core/upgrade/", term))
+			}
+			for _, p := range r.pods {
+				_ = p.container.Control().SetKeyState(control.KeyState{})
 			}
 		}
 	})
@@ -185,13 +188,15 @@ func (r *rotationRig) wantLockedOut(t *testing.T, active *pod, old copied) {
 	}
 	current := 0
 	for _, name := range r.snapshots() {
-		info, term := readSnapshot(t, name)
-		if term != now.term {
+		info := readSnapshot(t, name)
+		if int(info.Keys.Term()) != now.term {
 			continue
 		}
 		current++
-		if old.keys.Find(3, info.Fits) != nil || now.keys[:5].Find(3, info.Fits) == nil {
-			t.Errorf("%s has the current encryption key, but not the new unseal keys", name)
+		_, _, withOld := old.keys.Open(info.Keys)
+		_, _, withNew := now.keys[:5].Open(info.Keys)
+		if !errors.Is(withOld, barrier.ErrWrongKey) || withNew != nil {
+			t.Errorf("%s has the current encryption key, but the old keys yield %v, and the new ones %v", name, withOld, withNew)
 		}
 		if info.UpgradeKey {
 			t.Errorf("in %s, the previous encryption key decrypts the current one", name)
@@ -223,19 +228,12 @@ func (r *rotationRig) snapshots() []string {
 	return names
 }
 
-// readSnapshot also returns the encryption key's term, which starts the value of core/master.
-func readSnapshot(t *testing.T, name string) (info snapshot.Info, term int) {
+func readSnapshot(t *testing.T, name string) snapshot.Info {
 	packed, err := os.ReadFile(name)
 	must(t, err)
-	info, err = snapshot.Check(bytes.NewReader(packed))
+	info, err := snapshot.Check(bytes.NewReader(packed))
 	must(t, err)
-	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
-	must(t, err)
-	content, err := io.ReadAll(unpacked)
-	must(t, err)
-	_, value, _ := bytes.Cut(content, []byte("core/master\x12"))
-	_, n := binary.Uvarint(value)
-	return info, int(binary.BigEndian.Uint32(value[n:]))
+	return info
 }
 
 func TestRotate(t *testing.T) {
@@ -310,11 +308,11 @@ func TestRotate(t *testing.T) {
 
 	must(t, breakglass.Main(t.Context(), p.connectArgs(), noEnv, log))
 	p.await("provisioned", settle, provisioned)
-	p.wantKeys(status.KeysVerified, "")
+	p.wantVersions(1, "vault-unseal-share-4 version 1")
 	stop = r.skipTheWait(p)
 	must(t, p.rotate())
 	stop()
-	p.wantKeys(status.KeysVerified, "")
+	p.wantVersions(3, "")
 
 	// The rotation's versions count as vaultproof's own.
 	must(t, p.stop())

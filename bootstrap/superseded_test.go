@@ -187,8 +187,7 @@ func TestACopyChangesNothingOfTheOriginal(t *testing.T) {
 	g.Expect(revoke(copied)).To(MatchError(ContainSubstring("operation not permitted")))
 	g.Expect(revocations.Load()).To(BeZero())
 	breakGlass := func(more ...string) error {
-		args := copied.args()
-		args = slices.Concat(args[:slices.Index(args, "-pod-name")], args[slices.Index(args, "-custody-endpoint"):slices.Index(args, "-listen")])
+		args := copied.connectArgs()
 		return breakglass.Main(t.Context(), slices.Concat(args, []string{"-copy"}, more), os.LookupEnv, slog.New(slog.DiscardHandler))
 	}
 	g.Expect(breakGlass()).To(Succeed())

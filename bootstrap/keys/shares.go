@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -14,41 +15,64 @@ import (
 // Reading is logged before the keys are read while Vault is unsealed. It explains the reads to the check OPS-03.
 const Reading = "accessing the keys in the key store"
 
-// AllShares reads every enabled version of the unseal keys: the newest of each secret, then the one before, and so on.
-// Vault needs older ones after a restore or an interrupted rotation. If a secret cannot be read, AllShares returns the
-// other keys with the error. The caller overwrites them.
+// Version is an enabled version of a secret.
+type Version struct {
+	Secret  string
+	Number  int
+	Payload []byte
+	// Superseded means that the secret has a newer version, in any state.
+	Superseded bool
+}
+
+// Payloads returns the payloads, which share their memory with the versions.
+func Payloads(versions []Version) (payloads [][]byte) {
+	for _, version := range versions {
+		payloads = append(payloads, version.Payload)
+	}
+	return payloads
+}
+
+// AllShares returns the payloads of [Ring.ShareVersions].
 func (r *Ring) AllShares(ctx context.Context) (shares [][]byte, unread error) {
-	versions, errs := make([][][]byte, r.Shares), make([]error, r.Shares)
+	versions, unread := r.ShareVersions(ctx)
+	return Payloads(versions), unread
+}
+
+// ShareVersions reads every enabled version of the unseal keys: the newest of each secret, then the one before, and so
+// on. Vault needs older ones after a restore or an interrupted rotation. If a secret cannot be read, ShareVersions
+// returns the other keys with the error. The caller overwrites them.
+func (r *Ring) ShareVersions(ctx context.Context) (all []Version, unread error) {
+	bySecret, errs := make([][]Version, r.Shares), make([]error, r.Shares)
 	var wg sync.WaitGroup
 	for i := range r.Shares {
-		wg.Go(func() { versions[i], errs[i] = r.enabledPayloads(ctx, r.Share(i)) })
+		wg.Go(func() { bySecret[i], errs[i] = r.enabledVersions(ctx, r.Share(i)) })
 	}
 	wg.Wait()
 	for age, found := 0, true; found; age++ {
 		found = false
-		for i, payloads := range versions {
-			if age < len(payloads) {
-				shares, found = append(shares, payloads[age]), true
-			}
-			if unread == nil {
-				unread = errs[i]
+		for _, versions := range bySecret {
+			if age < len(versions) {
+				all, found = append(all, versions[age]), true
 			}
 		}
 	}
-	return shares, unread
+	return all, cmp.Or(errs...)
 }
 
-// enabledPayloads returns the newest first. It reads by number, because list requests have a small quota and can lag.
-func (r *Ring) enabledPayloads(ctx context.Context, id string) (payloads [][]byte, err error) {
+// enabledVersions returns the newest first. It reads by number, because list requests have a small quota and can lag.
+func (r *Ring) enabledVersions(ctx context.Context, id string) (versions []Version, err error) {
 	for number := 1; ; number++ {
 		s, err := r.ReadVersion(ctx, id, strconv.Itoa(number))
 		switch {
-		case err == nil:
-			payloads = slices.Insert(payloads, 0, []byte(s.Payload))
 		case errors.Is(err, custody.ErrNotFound):
-			return payloads, nil
-		case !errors.Is(err, custody.ErrState) && !errors.Is(err, custody.ErrCorrupt):
-			return payloads, err
+			return versions, nil
+		case err != nil && !errors.Is(err, custody.ErrState) && !errors.Is(err, custody.ErrCorrupt):
+			return versions, err
+		case len(versions) > 0:
+			versions[0].Superseded = true
+		}
+		if err == nil {
+			versions = slices.Insert(versions, 0, Version{Secret: id, Number: number, Payload: s.Payload})
 		}
 	}
 }

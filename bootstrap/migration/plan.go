@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // Plan is a source and the operator's decisions. They affect only the new stack.
@@ -24,10 +25,9 @@ type Plan struct {
 
 // portable reports whether an audit device is safe on the stack. There, Vault cannot write to other paths or reach a
 // socket, nothing would rotate a file on its volume, and a raw log would contain the new keys.
-func (m mount) portable() bool {
-	raw, _ := strconv.ParseBool(m.Options["log_raw"]) // Vault has validated it
+func portable(m barrier.Mount) bool {
 	path := strings.ToLower(m.Options["file_path"])
-	return m.Type == "file" && (path == "stdout" || path == "discard") && !raw
+	return m.Type == "file" && (path == "stdout" || path == "discard") && !vaultclient.LogsRaw(m.Options)
 }
 
 // Describe lists what the source has, and what will happen to it.
@@ -46,7 +46,7 @@ func (p Plan) Describe() string {
 		fate := "is kept"
 		if p.RemoveAuditDevices {
 			fate = "will be removed"
-		} else if !m.portable() {
+		} else if !portable(m) {
 			fate = "requires --remove-audit-devices"
 		}
 		fmt.Fprintf(&text, "- audit device %q (%s %q) %s\n", m.Path, m.Type, m.Options["file_path"]+m.Options["address"], fate)
@@ -64,7 +64,7 @@ func (p Plan) Describe() string {
 func (p Plan) Check() error {
 	var errs []error
 	for _, m := range p.auditDevices {
-		if !m.portable() && !p.RemoveAuditDevices {
+		if !portable(m) && !p.RemoveAuditDevices {
 			errs = append(errs, errors.New("the stack can keep only audit devices that write to stdout without log_raw, "+
 				"because others could block Vault or log its keys: pass --remove-audit-devices; the stack enables its own"))
 			break
@@ -100,7 +100,7 @@ func (p Plan) Send(w io.Writer) error {
 	// learn that it is not a member of that cluster, and shut down permanently.
 	without := []string{leaderLock}
 	if p.RemoveAuditDevices {
-		without = append(without, auditTable, localAuditTable)
+		without = append(without, barrier.AuditTablePath, barrier.LocalAuditTablePath)
 	}
 	return snapshot.CopyWithout(w, p.archive, without...)
 }

@@ -9,7 +9,6 @@
 package migration
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,18 +19,17 @@ import (
 	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 )
 
 // Keys and key prefixes in Vault's storage.
 const (
-	auditTable, localAuditTable = "core/audit", "core/local-audit"
-	authTable, localAuthTable   = "core/auth", "core/local-auth"
-	keyringKey                  = "core/keyring"
-	leaderLock                  = "core/lock"
-	versionPrefix               = "core/versions/"
-	tokenPrefix                 = "sys/token/id/"
+	authTable, localAuthTable = "core/auth", "core/local-auth"
+	leaderLock                = "core/lock"
+	versionPrefix             = "core/versions/"
+	tokenPrefix               = "sys/token/id/"
 )
 
 // otherProducts names the products whose version numbers resemble Vault's, by an entry that only they have.
@@ -48,8 +46,8 @@ type Source struct {
 	archive      io.ReaderAt
 	keys         seal.Keys // a set that unseals it
 	rootTokens   []token
-	auditDevices []mount
-	authMethods  []mount
+	auditDevices []barrier.Mount
+	authMethods  []barrier.Mount
 }
 
 // token is an entry of the token store.
@@ -62,13 +60,6 @@ type token struct {
 	Uses     int      `json:"num_uses"` // negative once it is being revoked
 }
 
-// mount is an audit device or an auth method.
-type mount struct {
-	Path    string            `json:"path"`
-	Type    string            `json:"type"`
-	Options map[string]string `json:"options"`
-}
-
 // Inspect verifies a snapshot and its unseal keys, and reads what the operator must decide on.
 func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
 	info, err := snapshot.Check(io.NewSectionReader(archive, 0, math.MaxInt64))
@@ -78,20 +69,23 @@ func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
 	switch {
 	case info.AutoUnseal():
 		return nil, fmt.Errorf("the snapshot is from a Vault with the seal %.40q, but only a Shamir seal can be migrated: "+
-			"first change its seal with `vault operator unseal -migrate`", info.SealType)
+			"first change its seal with `vault operator unseal -migrate`", info.Type)
 	case info.Threshold == 0:
 		return nil, errors.New("the snapshot has no seal configuration: save one from an initialized Vault")
 	case len(keys) < info.Threshold:
 		return nil, fmt.Errorf("the snapshot requires %d unseal keys, but --keys-file has %d", info.Threshold, len(keys))
 	}
-	var rootKeys [][]byte
-	s := &Source{archive: archive, keys: keys.Find(info.Threshold, func(key []byte) bool {
-		return json.Unmarshal(info.RootKey.Decrypt(key), &rootKeys) == nil && len(rootKeys) > 0
-	})}
-	if s.keys == nil {
+	set, keyring, err := keys.Open(info.Keys)
+	defer keyring.Wipe()
+	if errors.Is(err, barrier.ErrWrongKey) {
 		return nil, ErrKeys
 	}
-	if err := s.read(rootKeys[0]); err != nil {
+	s := &Source{archive: archive, keys: set}
+	if err != nil {
+		return nil, fmt.Errorf("%w: check that the source can restart", err)
+	}
+	err = s.read(keyring)
+	if err != nil {
 		return nil, err
 	}
 	if s.Version == nil {
@@ -112,16 +106,12 @@ func (s *Source) AuditDevices() map[string]*api.Audit {
 	return all
 }
 
-// read relies on the order of the entries, in which the keyring precedes the tokens.
-func (s *Source) read(rootKey []byte) error {
-	var b barrier
-	core := map[string][]byte{}
+func (s *Source) read(keyring barrier.Keyring) error {
+	core := barrier.Entries{}
 	err := snapshot.Entries(s.archive, func(e snapshot.Entry) (err error) {
 		switch key := e.Key(); {
 		case otherProducts[key] != "":
 			return fmt.Errorf("the snapshot is from %s, which the stack does not run", otherProducts[key])
-		case key == keyringKey:
-			b, err = openBarrier(rootKey, e.Value())
 		case strings.HasPrefix(key, versionPrefix):
 			v, invalid := version.ParseGeneric(strings.TrimPrefix(key, versionPrefix))
 			if invalid == nil && (s.Version == nil || s.Version.LessThan(v)) {
@@ -131,7 +121,7 @@ func (s *Source) read(rootKey []byte) error {
 			core[key] = slices.Clone(e.Value())
 		case strings.HasPrefix(key, tokenPrefix):
 			var t token
-			t, err = decode[token](b, key, e.Value())
+			t, err = barrier.Decode[token](keyring, key, e.Value())
 			if slices.Contains(t.Policies, "root") && t.Uses >= 0 {
 				s.rootTokens = append(s.rootTokens, t)
 			}
@@ -141,25 +131,10 @@ func (s *Source) read(rootKey []byte) error {
 	if err != nil {
 		return err
 	}
-	s.auditDevices, err = mounts(b, core, auditTable, localAuditTable)
+	s.auditDevices, err = keyring.AuditDevices(core)
 	if err != nil {
 		return err
 	}
-	s.authMethods, err = mounts(b, core, authTable, localAuthTable)
+	s.authMethods, err = keyring.Mounts(core, authTable, localAuthTable)
 	return err
-}
-
-// mounts returns the entries of those tables that exist.
-func mounts(b barrier, core map[string][]byte, tables ...string) (all []mount, err error) {
-	for _, key := range tables {
-		if core[key] == nil {
-			continue
-		}
-		table, err := decode[struct{ Entries []mount }](b, key, core[key])
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, table.Entries...)
-	}
-	return all, nil
 }

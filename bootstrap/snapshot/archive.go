@@ -14,7 +14,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 )
 
 // ErrBad means that a file is not a complete Vault snapshot.
@@ -45,13 +45,10 @@ type Meta struct {
 // Info describes a fully verified snapshot.
 type Info struct {
 	Meta
-	// Shares and Threshold are the seal configuration in the snapshot, or zero if it was not found. With auto-unseal,
-	// they describe the recovery keys.
-	Shares, Threshold int
-	// SealType is "shamir" or the type of an auto-unseal, or empty if it was not found.
-	SealType string
-	// RootKey is encrypted by the seal, and so is RecoveryKey, which exists only with auto-unseal.
-	RootKey, RecoveryKey blob.Blob
+	// Config is the seal configuration in the snapshot, or zero if it was not found.
+	barrier.Config
+	// Keys holds the entries from which Vault gets its keys.
+	Keys barrier.Entries
 	// UpgradeKey means that the previous encryption key decrypts the current one. Vault keeps that entry for the
 	// standbys, for two minutes after a rotation.
 	UpgradeKey bool

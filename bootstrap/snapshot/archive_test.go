@@ -15,6 +15,8 @@ import (
 	"testing/iotest"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 )
 
 // file of an archive.
@@ -36,7 +38,7 @@ func valid(size int) []file {
 	_, _ = rand.Read(noise)
 	add("core/lock", nil)
 	add("logical/big", noise)
-	add(sealKey, []byte(`{"type":"shamir","secret_shares":5,"secret_threshold":3}`))
+	add(barrier.SealConfigPath, []byte(`{"type":"shamir","secret_shares":5,"secret_threshold":3}`))
 	files := []file{{metaFile, []byte(`{"Version":1,"ID":"bolt-snapshot","Index":39,"Term":3}`)}, {stateFile, state}}
 	var sums []byte
 	for _, f := range files {
@@ -67,6 +69,8 @@ func unpack(raw []byte) []byte {
 	out, _ := io.ReadAll(packed)
 	return out
 }
+
+func acceptAll(Info) error { return nil }
 
 func TestCheck(t *testing.T) {
 	for _, size := range []int{100, 1 << 20} {
@@ -166,7 +170,7 @@ func TestConstantMemory(t *testing.T) {
 	raw := pack(valid(4 << 20))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	tap := newTap(bytes.NewReader(raw))
+	tap := newTap(bytes.NewReader(raw), acceptAll)
 	defer tap.close()
 	_, err := tap.begin()
 	n, copyErr := io.Copy(struct{ io.Writer }{io.Discard}, tap)
@@ -198,7 +202,7 @@ func TestTap(t *testing.T) {
 			if name == "byte by byte" && size > 10 {
 				continue
 			}
-			tap := newTap(tt.source)
+			tap := newTap(tt.source, acceptAll)
 			meta, err := tap.begin()
 			var got []byte
 			if err == nil {

@@ -18,17 +18,21 @@ type tap struct {
 	ended   error
 }
 
-func newTap(source io.Reader) *tap {
+// newTap calls accept for a complete snapshot, whose error also fails the stream.
+func newTap(source io.Reader, accept func(Info) error) *tap {
 	out, in := io.Pipe()
 	t := &tap{source: source, pipe: in, meta: make(chan Meta, 1), verdict: make(chan error, 1), head: &bytes.Buffer{}}
 	go func() {
-		_, err := check(out, func(m Meta) {
+		info, err := check(out, func(m Meta) {
 			select {
 			case t.meta <- m:
 			default: // a second file of that name does not matter
 			}
 		})
 		out.CloseWithError(errStopped)
+		if err == nil {
+			err = accept(info)
+		}
 		t.verdict <- err
 	}()
 	return t

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
@@ -84,21 +85,29 @@ func (t *Taker) Take(ctx context.Context) (Taken, error) {
 	if err != nil {
 		return Taken{}, err
 	}
-	sent := newDigest()
-	name, err := t.store(ctx, cluster, sent)
+	sent, err := t.store(ctx, cluster)
 	for errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		if err := t.makeRoom(ctx, cluster, err); err != nil {
+		full := err
+		err = t.opensCurrent(ctx)
+		if err != nil {
+			return Taken{}, fmt.Errorf("%w; older snapshots are kept, because a new one might not open: %w", full, err)
+		}
+		err = t.makeRoom(ctx, cluster, full)
+		if err != nil {
 			return Taken{}, err
 		}
-		sent = newDigest()
-		name, err = t.store(ctx, cluster, sent)
+		sent, err = t.store(ctx, cluster)
 	}
 	if err != nil {
 		return Taken{}, err
 	}
-	done, err := t.verifyNew(ctx, cluster, name, sent)
+	name := sent.name
+	done, err := t.verifyNew(ctx, cluster, name, sent.digest)
 	if err != nil {
 		return Taken{}, fmt.Errorf("cannot read back the new snapshot, so older snapshots are kept: %w", err)
+	}
+	if sent.unverified != nil {
+		return done, fmt.Errorf("cannot verify that the stored keys open %s, so older snapshots are kept: %w", name, sent.unverified)
 	}
 	if err := t.prune(ctx, cluster); err != nil {
 		return done, fmt.Errorf("deleting old snapshots after storing %s: %w", name, err)
@@ -106,36 +115,77 @@ func (t *Taker) Take(ctx context.Context) (Taken, error) {
 	return done, nil
 }
 
-// store streams a snapshot from Vault to the store, and hashes it into sent.
-func (t *Taker) store(ctx context.Context, cluster string, sent *digest) (name string, err error) {
+// upload is a snapshot that was sent to the store.
+type upload struct {
+	name   string
+	digest *digest
+	// unverified is why it is unknown whether the stored keys open it. Such a snapshot is better than none.
+	unverified error
+}
+
+// store streams a snapshot from Vault to the store, unless the stored keys are known not to open it.
+func (t *Taker) store(ctx context.Context, cluster string) (sent upload, err error) {
 	token, err := t.Tokens.Token(ctx)
 	if err != nil {
-		return "", fmt.Errorf("reading the snapshot token: %w", err)
+		return upload{}, fmt.Errorf("reading the snapshot token: %w", err)
 	}
 	defer clear(token)
 	ctx, end := t.streaming(ctx)
 	defer func() {
 		if err != nil && errors.Is(context.Cause(ctx), errCanceled) {
-			name, err = "", errCanceled
+			err = errCanceled
 		}
 		end()
 	}()
 	body, err := t.Source.Snapshot(ctx, token)
 	if vault.Denied(err) {
-		return "", fmt.Errorf("the snapshot token in the key store is no longer valid or lacks the snapshot policy: %w", err)
+		return upload{}, fmt.Errorf("the snapshot token in the key store is no longer valid or lacks the snapshot policy: %w", err)
 	} else if err != nil {
-		return "", err
+		return upload{}, err
 	}
 	defer body.Close()
-	stream := newTap(body)
+	var unverified error
+	stream := newTap(body, func(info Info) error {
+		unverified = t.opens(ctx, info)
+		if errors.Is(unverified, barrier.ErrWrongKey) || errors.Is(unverified, barrier.ErrTorn) {
+			return fmt.Errorf("the snapshot is discarded, because it could not be restored: %w", unverified)
+		}
+		return nil
+	})
 	defer stream.close()
 	meta, err := stream.begin()
 	if err != nil {
-		return "", fmt.Errorf("reading Vault's snapshot: %w", err)
+		return upload{}, fmt.Errorf("reading Vault's snapshot: %w", err)
 	}
-	name = Name(objectstore.Now(t.Store), meta.Index, cluster)
-	if err := t.Store.Put(ctx, name, io.TeeReader(stream, sent)); err != nil {
-		return "", fmt.Errorf("storing a snapshot: %w", err)
+	sent = upload{name: Name(objectstore.Now(t.Store), meta.Index, cluster), digest: newDigest()}
+	err = t.Store.Put(ctx, sent.name, io.TeeReader(stream, sent.digest))
+	if err != nil {
+		return upload{}, fmt.Errorf("storing a snapshot: %w", err)
 	}
-	return name, nil
+	sent.unverified = unverified
+	return sent, nil
+}
+
+func (t *Taker) opens(ctx context.Context, info Info) error {
+	if t.Opens == nil {
+		return nil
+	}
+	return t.Opens(ctx, info.Keys)
+}
+
+// opensCurrent tests the stored keys against the start of a snapshot.
+func (t *Taker) opensCurrent(ctx context.Context) error {
+	if t.Opens == nil {
+		return nil
+	}
+	token, err := t.Tokens.Token(ctx)
+	if err != nil {
+		return err
+	}
+	defer clear(token)
+	info, err := Peek(ctx, t.Source, token)
+	if err != nil {
+		return err
+	}
+	return t.opens(ctx, info)
 }

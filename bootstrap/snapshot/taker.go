@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 )
 
@@ -52,6 +53,8 @@ type Options struct {
 	Keep   int          // how many of the newest snapshots stay, at least 1
 	Report func(Report) // called after each attempt, and when the next one is known; may be nil
 	Stored func(Stored) // called every few minutes; may be nil
+	// Opens returns an error unless the stored keys open a snapshot with these entries. It may be nil.
+	Opens func(context.Context, barrier.Entries) error
 	// KeepDays is the number of past days whose first snapshot also stays.
 	KeepDays int
 	// DrillEvery is the number of snapshots between restore drills; 0 disables drills.

@@ -19,6 +19,7 @@ var (
 	_ = conformance.Explain(ops17, invalidAddress)
 	_ = conformance.Explain(ops18, nextstart.ConfigCauses...)
 	_ = conformance.Explain(ops19, nextstart.UnsealerCauses...)
+	_ = conformance.Explain(ops19, outdatedKeys)
 	_ = conformance.Explain(ops20, standby.RemovedFromRaft)
 	_ = conformance.Explain(ops21, append(nextstart.DataCauses, nextstart.SlowElection)...)
 	_ = conformance.Explain(ops23, nextstart.FileCauses...)

@@ -42,6 +42,9 @@ var (
 	manualUnseal = conformance.Cause{ID: "manual-unseal", Legacy: true, Fix: "Use auto-unseal or run an unsealer. A new seal stanza in an initialized Vault requires a seal migration: " +
 		"take a backup, restart each standby and run vault operator unseal -migrate in it, then step down and restart the active pod."}
 	keysUnavailable = conformance.Cause{ID: "unseal-keys-unavailable", Legacy: true}
+	outdatedKeys    = conformance.Cause{ID: "outdated-keys", Risk: conformance.RiskData,
+		Problem: "Vault needs older keys than the newest in the key store",
+		Fix:     "Keep the listed versions enabled, and run bootstrap rotate again."}
 )
 
 var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
@@ -79,6 +82,9 @@ var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecC
 		r.Unchecked(what, err)
 		if stored.Result == sidecar.KeysInvalid {
 			return keysUnavailable.Errorf("", "%s", stored.Why)
+		}
+		if stored.Outdated != "" {
+			r.WarnOf(outdatedKeys, "%s", stored.Outdated)
 		}
 		if err == nil && stored.Result != sidecar.KeysVerified {
 			r.Omit("%s (%s)", what, stored.Why)

@@ -18,6 +18,8 @@
 //
 // If the pod cannot read the recovery keys, the operator passes them in -keys-file in the same way.
 //
+// It refuses while an audit device has log_raw, which would log the keys.
+//
 // In a copy, the secrets belong to the original. The command changes none of them there, and prints the token instead.
 package breakglass
 
@@ -35,6 +37,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/provision"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
@@ -55,6 +58,8 @@ type config struct {
 	adminToken string // file
 	keysFile   string
 	revoke     bool
+	allowRaw   bool
+	control    control.Dir
 }
 
 // Main generates a root token, or revokes it with -revoke. It accepts the sidecar's flags and variables that locate
@@ -137,12 +142,28 @@ func (c config) generate(ctx context.Context, g *Generator) (version string, err
 	defer candidates.Wipe()
 	// Logging to a closed `kubectl exec` connection would kill this process.
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
-	root, err := g.Generate(ctx, candidates)
+	var root Root
+	err = c.refuseRawDevices(ctx, candidates)
+	if err == nil {
+		root, err = g.Generate(ctx, candidates)
+	}
 	clear(root.Token)
 	if errors.Is(err, ceremony.ErrShares) && unread != nil {
 		err = fmt.Errorf("%w: %w; if this pod's access to the keys was revoked, pass them in --keys-file", err, unread)
 	}
 	return root.Version, err
+}
+
+func (c config) refuseRawDevices(ctx context.Context, candidates seal.Keys) error {
+	if c.allowRaw {
+		return nil
+	}
+	key, release, err := c.Seal(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return RefuseRawDevices(ctx, c.control, key, candidates)
 }
 
 func parse(args []string, env func(string) (string, bool)) (config, error) {
@@ -154,6 +175,9 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.StringVar(&c.keysFile, "keys-file", "",
 		"file with one unseal key or recovery key per line, such as /dev/stdin; defaults to the keys in the key store")
 	fs.BoolVar(&c.revoke, "revoke", false, "revoke the root token in the key store and destroy its secret version")
+	fs.BoolVar(&c.allowRaw, "allow-log-raw", false,
+		"send the keys to Vault even if an audit device with log_raw would log them in plaintext; rotate them afterward")
+	c.control.Flag(fs)
 	failpoint.Flags(fs)
 	if err := connect.Parse(fs, args, env); err != nil {
 		return c, err

@@ -44,7 +44,8 @@ func newRig(t *testing.T) *rig {
 		"VAULT_ADDR": r.real.Address, "VAULT_CA": r.real.CAFile,
 		"CUSTODY_ENDPOINT": r.custody.Endpoint, "CUSTODY_PROJECT": secretmanagertest.Project, "CUSTODY_AUDIENCE": secretmanagertest.Audience,
 		"CUSTODY_CA": r.file("ca.crt", r.custody.CAPEM), "CUSTODY_TOKEN_FILE": r.file("token", []byte(r.custody.Token("vault", "vault"))),
-		"SHARES": strconv.Itoa(testvault.Shares),
+		"SHARES":        strconv.Itoa(testvault.Shares),
+		"ALLOW_LOG_RAW": "true", // this Vault has no supervisor, through which the command reads the audit devices
 	}
 	return r
 }

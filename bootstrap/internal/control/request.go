@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 )
 
 // Action is what a request asks the supervisor to do.
@@ -55,6 +57,7 @@ type Response struct {
 	Defect Defect
 	// MemoryUsed is Vault's anonymous memory, and MemoryLimit the limit of its container, in bytes.
 	MemoryUsed, MemoryLimit float64
+	KeyEntries              barrier.Entries
 }
 
 const (

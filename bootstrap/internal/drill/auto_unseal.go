@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
@@ -19,18 +19,20 @@ type autoUnseal struct{ *drill }
 
 func (d autoUnseal) keys() string { return "the versions of the Cloud KMS key " + d.key.String() }
 
-// fits includes a snapshot that needs a disabled version, so that its drill fails.
+// fits includes a snapshot that is torn or needs a disabled version, so that its drill fails.
 func (d autoUnseal) fits(ctx context.Context, info snapshot.Info) bool {
-	err := d.key.Opens(ctx, info)
-	return err == nil || errors.Is(err, custody.ErrState)
+	keyring, err := d.key.Open(ctx, info.Keys)
+	keyring.Wipe()
+	return err == nil || errors.Is(err, custody.ErrState) || errors.Is(err, barrier.ErrTorn)
 }
 
 func (d autoUnseal) restore(ctx context.Context, t *trial, c candidate) error {
-	err := d.key.Opens(ctx, c.info)
+	keyring, err := d.key.Open(ctx, c.info.Keys)
+	keyring.Wipe()
 	switch {
 	case keyStoreFailed(err):
 		return untried("using the Cloud KMS key", err)
-	case err != nil && !errors.Is(err, kms.ErrUnknown):
+	case err != nil:
 		return err
 	}
 	access, err := d.serveProxy(ctx)

@@ -2,9 +2,11 @@ package drill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 )
@@ -19,12 +21,22 @@ func (d shamir) keys() string {
 func (d shamir) fits(ctx context.Context, info snapshot.Info) bool {
 	shares, _ := d.ring.AllShares(ctx) // the drill reports a key store that fails
 	defer seal.Keys(shares).Wipe()
-	return seal.Keys(shares).Find(info.Threshold, info.Fits) != nil
+	set, keyring, _ := seal.Keys(shares).Open(info.Keys) // the drill of a torn snapshot must fail
+	keyring.Wipe()
+	return set != nil
 }
 
 func (d shamir) restore(ctx context.Context, t *trial, c candidate) error {
 	if c.info.AutoUnseal() {
-		return fmt.Errorf("the snapshot is from a Vault with the seal %.40q, but the drill has no --kms-key", c.info.SealType)
+		return fmt.Errorf("the snapshot is from a Vault with the seal %.40q, but the drill has no --kms-key", c.info.Type)
+	}
+	// A Vault with a torn rekey can unseal, and would fail only when it does not become active.
+	shares, _ := d.ring.AllShares(ctx) // unsealing reports missing keys
+	_, keyring, err := seal.Keys(shares).Open(c.info.Keys)
+	seal.Keys(shares).Wipe()
+	keyring.Wipe()
+	if errors.Is(err, barrier.ErrTorn) {
+		return err
 	}
 	if err := d.start(ctx, t, sealAccess{}); err != nil {
 		return err

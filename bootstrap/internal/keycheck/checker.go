@@ -4,14 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"net/http"
 	"sync/atomic"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
-	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
@@ -29,39 +30,109 @@ const (
 	// responseTimeout is how long a request waits for its check.
 	responseTimeout = 8 * time.Second
 	pollInterval    = 250 * time.Millisecond
+	// watchInterval is how often the storage is read, and freshTimeout how long a decision to stop Vault waits for that.
+	watchInterval, freshTimeout = 500 * time.Millisecond, 200 * time.Millisecond
 )
 
-// Checker verifies the keys when its Vault becomes active, and then hourly.
+// Checker verifies the keys when its Vault becomes active, after a rekey, and hourly. In every pod, it also watches for
+// the defects that a restart repairs.
 type Checker struct {
-	Vault *vault.Client
-	Ring  *keys.Ring
-	KMS   *kms.Key // nil for a Shamir seal
-	Board *status.Board
-	Log   *slog.Logger
+	Verifier
+	Vault   *vault.Client
+	Peers   map[string]*vault.Client // by pod name
+	Control control.Dir
+	// CheckHold returns an error if a hold might keep this pod sealed after a restart.
+	CheckHold func(context.Context) error
+	Board     *status.Board
 
-	active, requested, checking atomic.Bool
+	active, requested, busy atomic.Bool
+	facts                   atomic.Pointer[machine.Facts]
+	entries                 atomic.Pointer[barrier.Entries] // as they were last read
+
+	// Only Run's goroutine uses the remaining fields.
+	diagnosis
+	stale       bool      // the last check is from before a rekey
+	pausedUntil time.Time // after a restart or a step-down
+	fitSince    time.Time // since when the other pods could serve without this one, which has a defect
+	applied     uint64    // this pod's Raft index when the other pods were last queried
 }
+
+// Observe passes on what the sidecar knows about Vault.
+func (c *Checker) Observe(f machine.Facts) { c.facts.Store(&f) }
 
 // Role starts or stops the checks.
 func (c *Checker) Role(active bool) {
 	c.active.Store(active)
 	if !active {
 		c.requested.Store(false)
-		c.Board.SetKeys(status.Keys{})
+		c.publish(status.Keys{})
 	}
 }
 
-// Busy reports whether a check is running or requested.
-func (c *Checker) Busy() bool { return c.checking.Load() || c.requested.Load() }
+func (c *Checker) publish(result status.Keys) {
+	c.Board.SetKeys(result)
+	c.Board.Warn(status.OutdatedKeys, result.Outdated)
+}
+
+// Busy reports whether a check is running or requested, or a restart is imminent.
+func (c *Checker) Busy() bool { return c.busy.Load() || c.requested.Load() }
 
 // Run checks until ctx ends.
 func (c *Checker) Run(ctx context.Context) {
-	_ = vault.Await(ctx, pollInterval, func(ctx context.Context) (bool, error) {
+	for ; ctx.Err() == nil; delay.Sleep(ctx, watchInterval) {
 		if c.active.Load() && due(c.Board.Keys(), c.requested.Load(), time.Now()) {
 			c.check(ctx)
 		}
-		return false, nil
-	})
+		c.watch(ctx, time.Now())
+		c.busy.Store(!c.fitSince.IsZero())
+	}
+}
+
+func (c *Checker) readEntries(ctx context.Context) (barrier.Entries, error) {
+	entries, err := c.Control.KeyEntries(ctx)
+	if err == nil {
+		c.entries.Store(&entries)
+	}
+	return entries, err
+}
+
+// Verify returns an error unless the stored keys, including any recovery keys, match this pod's storage.
+func (c *Checker) Verify(ctx context.Context) error {
+	_, err := c.verifyStorage(ctx)
+	return err
+}
+
+func (c *Checker) verifyStorage(ctx context.Context) (versions, error) {
+	entries, err := c.readEntries(ctx)
+	if err != nil {
+		return versions{}, err
+	}
+	return c.verify(ctx, entries)
+}
+
+// CanRestart returns an error unless this pod would unseal after a restart.
+func (c *Checker) CanRestart(ctx context.Context) error {
+	err := c.CheckHold(ctx)
+	if err != nil {
+		return err
+	}
+	return c.opensStorage(ctx)
+}
+
+func (c *Checker) opensStorage(ctx context.Context) error {
+	if c.KMS != nil {
+		err := c.KMS.Check(ctx)
+		if err != nil {
+			return err
+		}
+	}
+	// A container with a stalled disk may not respond, but Vault then does not change its keys either.
+	_, err := delay.Within(ctx, freshTimeout, c.readEntries)
+	entries := c.entries.Load()
+	if entries == nil {
+		return err
+	}
+	return c.Opens(ctx, *entries)
 }
 
 func due(last status.Keys, requested bool, now time.Time) bool {
@@ -70,30 +141,31 @@ func due(last status.Keys, requested bool, now time.Time) bool {
 }
 
 func (c *Checker) check(ctx context.Context) {
-	c.checking.Store(true)
-	defer c.checking.Store(false)
+	c.busy.Store(true)
 	c.requested.Store(false)
 	now := time.Now().UTC()
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := c.verify(bounded)
+	needed, err := c.verifyStorage(bounded)
 	last := c.Board.Keys()
-	result := status.Keys{Result: status.KeysVerified, At: now, Next: now.Add(interval)}
+	result := status.Keys{Result: status.KeysVerified, At: now, Next: now.Add(interval),
+		Versions: needed.bySecret, Outdated: c.outdatedWarning(needed)}
 	switch {
 	case ctx.Err() != nil:
 		return
-	case errors.Is(err, errInvalid):
+	case isInvalid(err):
 		result.Result, result.Why, result.Next = status.KeysInvalid, err.Error(), now.Add(retryInterval)
 		c.Log.Error(result.Why)
 	case err != nil && last.Result == status.KeysInvalid && !errors.Is(err, custody.ErrDenied):
 		result.Result, result.Why, result.Next = last.Result, last.Why, now.Add(retryInterval) // the alert must not resolve
 	case err != nil:
 		result.Result, result.Why = status.KeysNotVerified, err.Error()
+		result.Outdated = last.Outdated
 		if !errors.Is(err, custody.ErrDenied) { // the pods' access to recovery keys is usually revoked
 			result.Next = now.Add(retryInterval)
 		}
 	}
-	c.Board.SetKeys(result)
+	c.publish(result)
 }
 
 // ServeHTTP serves [Route], with which an audit detects a rekey since the last check.

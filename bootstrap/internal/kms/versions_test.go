@@ -6,8 +6,9 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
@@ -26,10 +27,13 @@ func TestVersionThatIsScheduledForDestruction(t *testing.T) {
 	key, err := Dial(t.Context(), config, name)
 	g.Expect(err).NotTo(HaveOccurred())
 	defer key.Close()
-	var info snapshot.Info
-	info.RootKey.KeyVersion = secretmanager.KeyVersionName(name, 1)
-	info.RootKey.WrappedKey, err = key.Encrypt(t.Context(), []byte("root key"))
+	wrapped, err := key.Encrypt(t.Context(), []byte("root key"))
 	g.Expect(err).NotTo(HaveOccurred())
+	field := func(number protowire.Number, value []byte) []byte {
+		return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
+	}
+	keyInfo := append(field(3, []byte(secretmanager.KeyVersionName(name, 1))), field(5, wrapped)...)
+	entries := barrier.Entries{barrier.RootKeyPath: field(5, keyInfo)}
 
 	server.ApplyKey(secretmanager.Key{Name: name, DestroyAt: scheduled})
 	g.Expect(key.Check(t.Context())).To(MatchError(custody.ErrState))
@@ -38,9 +42,10 @@ func TestVersionThatIsScheduledForDestruction(t *testing.T) {
 	// The new primary version is only disabled, so its error must not have the deadline of the older one.
 	server.ApplyKey(secretmanager.Key{Name: name, Rotate: true, Disabled: []int{2}, DestroyAt: scheduled})
 	g.Expect(key.Check(t.Context())).To(MatchError(Not(ContainSubstring("2030"))))
-	g.Expect(key.Opens(t.Context(), info)).To(MatchError(rescue))
+	g.Expect(key.Open(t.Context(), entries)).Error().To(MatchError(rescue))
 	g.Expect(key.Disabled(t.Context())).To(ConsistOf(rescue, secretmanager.KeyVersionName(name, 2)))
 
 	server.ApplyKey(secretmanager.Key{Name: name})
-	g.Expect(key.Opens(t.Context(), info)).To(Succeed())
+	// The key is unwrapped now, but these entries have nothing that it decrypts.
+	g.Expect(key.Open(t.Context(), entries)).Error().To(MatchError(barrier.ErrFormat))
 }

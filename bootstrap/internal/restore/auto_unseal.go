@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
@@ -21,10 +21,10 @@ type wrongKeyError struct{ error }
 func (wrongKeyError) Is(target error) bool { return target == ErrForeign }
 
 func (r autoUnseal) match(ctx context.Context, s *staged) error {
-	err := r.key.Opens(ctx, s.info)
-	if errors.Is(err, kms.ErrUnknown) {
-		r.log.Warn("cannot verify that the Cloud KMS key matches the snapshot; continuing", "reason", err.Error())
-		err = nil
+	keyring, err := r.key.Open(ctx, s.info.Keys)
+	keyring.Wipe()
+	if errors.Is(err, barrier.ErrTorn) || errors.Is(err, barrier.ErrFormat) {
+		return unusable(err)
 	}
 	if err == nil {
 		err = r.key.Check(ctx) // the empty Vault encrypts with the primary version

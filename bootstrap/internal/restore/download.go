@@ -22,7 +22,6 @@ type staged struct {
 	total, threshold int       // of the snapshot's seal
 	kept             seal.Keys // all readable keys in the key store
 	shares           seal.Keys // the subset used to unseal
-	fits             bool      // the keys are known to match
 	manualKeys       *vault.Keys
 }
 

@@ -4,9 +4,11 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +17,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
@@ -64,6 +67,15 @@ func TestRefusals(t *testing.T) {
 		}
 		untouched(t)
 	})
+	t.Run("a root key that cannot be tested", func(t *testing.T) {
+		const name = "vault-odd.snap"
+		must(t, store.Put(t.Context(), name, bytes.NewReader(resealed(t, contents(t, store, taken.Name), odd))))
+		err := attempt(r, store, name).run(t.Context())
+		if !errors.Is(err, snapshot.ErrBad) || !errors.Is(err, barrier.ErrFormat) {
+			t.Errorf("error %v; want one that reports the format", err)
+		}
+		untouched(t)
+	})
 	shares := map[int]string{}
 	for i := range 5 {
 		shares[i] = r.secret(r.Ring.Share(i))
@@ -95,47 +107,19 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
-// If the keys cannot be verified in advance, a mismatch is found after loading, and the storage is wiped.
-func TestForeignFoundLate(t *testing.T) {
-	t.Parallel()
-	r, store, taken := disaster(t, 1)
-	raw := contents(t, store, taken.Name)
-	const invalidSnapshot = "vault-dumb.snap"
-	must(t, store.Put(t.Context(), invalidSnapshot, bytes.NewReader(resealed(t, raw, odd))))
-	var kept [][]byte
-	for i := range 5 {
-		kept = append(kept, []byte(r.secret(r.Ring.Share(i))))
-		must(t, r.Ring.Put(t.Context(), r.Ring.Share(i), wrongKey(kept[i])))
-	}
-	err := attempt(r, store, invalidSnapshot).run(t.Context())
-	if !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "/status") {
-		t.Errorf("error %v; want one that reports that the shares do not fit, and what comes next", err)
-	}
-	t.Log(err)
-	emptied(t, r.pods[0])
-	for i, share := range kept {
-		must(t, r.Ring.Put(t.Context(), r.Ring.Share(i), share))
-	}
-	must(t, attempt(r, store, invalidSnapshot).run(t.Context()))
-	holds(t, r.pods[0], r.secret(r.Ring.Root()))
-}
-
 // Vault also seals itself if it fails to load the snapshot. That must not be reported as a key mismatch.
 func TestNotLoaded(t *testing.T) {
 	t.Parallel()
 	r, store, taken := disaster(t, 1)
 	p := r.pods[0]
-	const invalidSnapshot = "vault-dumb.snap"
-	must(t, store.Put(t.Context(), invalidSnapshot, bytes.NewReader(resealed(t, contents(t, store, taken.Name), odd))))
-	for _, name := range []string{taken.Name, invalidSnapshot} {
-		a := attempt(r, store, name)
-		a.vault = p.full(t)
-		if err := a.run(t.Context()); !errors.Is(err, ErrNotLoaded) || errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "without space") {
-			t.Errorf("%s: error %v; want one that reports that Vault did not load it", name, err)
-		}
-		emptied(t, p)
+	a := attempt(r, store, taken.Name)
+	a.vault = p.full(t)
+	err := a.run(t.Context())
+	if !errors.Is(err, ErrNotLoaded) || errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "without space") {
+		t.Errorf("error %v; want one that reports that Vault did not load it", err)
 	}
-	must(t, attempt(r, store, invalidSnapshot).run(t.Context()))
+	emptied(t, p)
+	must(t, attempt(r, store, taken.Name).run(t.Context()))
 	holds(t, p, r.secret(r.Ring.Root()))
 }
 
@@ -187,12 +171,17 @@ func contents(t *testing.T, store objectstore.Store, name string) []byte {
 	return raw
 }
 
-// odd returns an unparsable encrypted checksum list.
-func odd([]byte) []byte { return []byte("\xff\xff\xff") }
+// odd returns an unparsable value of the same size.
+func odd(value []byte) []byte { return bytes.Repeat([]byte{0xff}, len(value)) }
 
-// resealed returns the snapshot with a modified encrypted checksum list.
-func resealed(t *testing.T, raw []byte, sealed func([]byte) []byte) []byte {
+// resealed returns the snapshot with a modified encrypted root key, which must keep its size.
+func resealed(t *testing.T, raw []byte, change func([]byte) []byte) []byte {
 	t.Helper()
+	info, err := snapshot.Check(bytes.NewReader(raw))
+	must(t, err)
+	rootKey := info.Keys[barrier.RootKeyPath]
+	sum := func(content []byte) []byte { return fmt.Appendf(nil, "%x", sha256.Sum256(content)) }
+	var oldSum, newSum []byte
 	packed, err := gzip.NewReader(bytes.NewReader(raw))
 	must(t, err)
 	var out bytes.Buffer
@@ -206,10 +195,14 @@ func resealed(t *testing.T, raw []byte, sealed func([]byte) []byte) []byte {
 		must(t, err)
 		content, err := io.ReadAll(from)
 		must(t, err)
-		if h.Name == "SHA256SUMS.sealed" {
-			content = sealed(content)
+		switch h.Name {
+		case "state.bin":
+			oldSum = sum(content)
+			content = bytes.Replace(content, rootKey, change(bytes.Clone(rootKey)), 1)
+			newSum = sum(content)
+		case "SHA256SUMS":
+			content = bytes.Replace(content, oldSum, newSum, 1)
 		}
-		h.Size = int64(len(content))
 		must(t, to.WriteHeader(h))
 		_, err = to.Write(content)
 		must(t, err)

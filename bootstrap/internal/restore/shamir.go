@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
@@ -21,7 +22,7 @@ type shamir struct{ *restore }
 func (r shamir) match(ctx context.Context, s *staged) error {
 	if s.info.AutoUnseal() {
 		return fmt.Errorf("nothing was changed, %w: it is from a Vault with the seal %.40q; restore it into a stack with "+
-			"the same seal", ErrForeign, s.info.SealType)
+			"the same seal", ErrForeign, s.info.Type)
 	}
 	if s.threshold > r.ring.Shares {
 		return fmt.Errorf("nothing was changed, %w: the snapshot requires %d unseal keys, but only %d are configured: set --shares to the number of unseal keys of the Vault that took it", ErrForeign, s.threshold, r.ring.Shares)
@@ -32,13 +33,13 @@ func (r shamir) match(ctx context.Context, s *staged) error {
 		return fmt.Errorf("nothing was changed, %w: the key store returned %d of the %d required unseal keys: %w", ErrForeign,
 			len(s.kept), s.threshold, cmp.Or(unread, fmt.Errorf("enable the versions of %s and the others", r.ring.Share(0))))
 	}
-	s.shares = s.kept.Find(s.threshold, s.info.Fits)
-	s.fits = s.shares != nil
+	shares, keyring, err := s.kept.Open(s.info.Keys)
+	keyring.Wipe()
 	switch {
-	case s.fits:
-	case len(blob.Parse(s.info.Sealed).Sealed) == 0:
-		r.log.Warn("cannot verify that the unseal keys in the key store match the snapshot, whose format is unknown; continuing")
-		s.shares = s.kept[:s.threshold]
+	case err == nil:
+		s.shares = shares
+	case !errors.Is(err, barrier.ErrWrongKey):
+		return unusable(err)
 	case unread != nil:
 		return fmt.Errorf("nothing was changed, %w: some unseal keys cannot be read: %w", ErrForeign, unread)
 	default:
@@ -46,6 +47,11 @@ func (r shamir) match(ctx context.Context, s *staged) error {
 			"other unseal keys are not enabled", ErrForeign, r.ring.Share(0))
 	}
 	return nil
+}
+
+// unusable is the error for a snapshot that no keys open.
+func unusable(cause error) error {
+	return fmt.Errorf("nothing was changed, %w: %w, so no keys unseal it; restore an earlier snapshot", snapshot.ErrBad, cause)
 }
 
 // load leaves Vault sealed.
@@ -90,7 +96,7 @@ func (r shamir) open(ctx context.Context, s *staged) error {
 	switch {
 	case errors.Is(err, seal.ErrWrong):
 		// The stored keys never unsealed this storage, so it is still safe to wipe.
-		return errors.Join(r.closed(ctx, s), r.dir.Begin(storage.Fresh{Purpose: storage.Restore, At: time.Now()}))
+		return errors.Join(notLoaded(), r.dir.Begin(storage.Fresh{Purpose: storage.Restore, At: time.Now()}))
 	case err != nil:
 		return fmt.Errorf("the snapshot is loaded, but unsealing failed; the sidecar will retry: %w", err)
 	}
@@ -105,21 +111,11 @@ func (r shamir) unsealLoaded(ctx context.Context, s *staged) error {
 	return r.unseal(ctx, s.shares, s.threshold)
 }
 
-// closed explains why the stored keys do not unseal Vault: they belong to another Vault, or loading failed. In the
-// latter case Vault also seals itself, but still accepts the temporary keys.
-func (r shamir) closed(ctx context.Context, s *staged) error {
-	const then = "the partial data is deleted the next time Vault starts (see /status)"
-	failed := s.fits
-	if !failed && r.unseal(ctx, s.manualKeys.Shares, s.threshold) == nil {
-		failed = true
-		if client, err := r.vault.As(s.manualKeys.Root); err == nil {
-			_ = client.Sys().SealWithContext(ctx) // on failure, the sidecar restarts it
-		}
-	}
-	if failed {
-		return fmt.Errorf("%w: check Vault's log, and use kubectl describe to see whether its container was terminated; possible causes are too little memory or a volume without space for a second copy; %s; after that, run the restore again", ErrNotLoaded, then)
-	}
-	return fmt.Errorf("%w: Vault loaded the snapshot but remains sealed; %s", ErrForeign, then)
+// notLoaded explains why keys that open the snapshot do not unseal Vault, which also seals itself if loading fails.
+func notLoaded() error {
+	return fmt.Errorf("%w: check Vault's log, and use kubectl describe to see whether its container was terminated; possible "+
+		"causes are too little memory or a volume without space for a second copy; the partial data is deleted the next "+
+		"time Vault starts (see /status); after that, run the restore again", ErrNotLoaded)
 }
 
 // unseal submits shares and waits until Vault is active.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
@@ -20,9 +21,14 @@ const (
 	peerTimeout = 15 * time.Second
 	// upgradeTimeout exceeds the two minutes for which Vault keeps an upgrade key.
 	upgradeTimeout = 10 * time.Minute
+	// electionTime is how long Raft takes to elect a leader, and to apply the last entries of the previous one.
+	electionTime = 3 * time.Second
 	// The pause between two checks for the upgrade key doubles, because each starts a snapshot.
 	firstPause, longestPause = 100 * time.Millisecond, 15 * time.Second
 )
+
+// errCommit means that Vault may have made some or all of the rekey's writes.
+var errCommit = errors.New("Vault did not confirm the new keys")
 
 // ReplaceKeys rotates the encryption key, and then replaces the current keys. It requires a root token.
 func (r *Rotation) ReplaceKeys(ctx context.Context, token []byte, current seal.Keys) error {
@@ -61,6 +67,17 @@ func (r *Rotation) ReplaceKeys(ctx context.Context, token []byte, current seal.K
 	}
 	failpoint.Hit("rotate-waited")
 
+	// A device may have been enabled during the wait.
+	devices, err := client.Sys().ListAuditWithContext(ctx)
+	if err != nil {
+		return fmt.Errorf("listing the audit devices: %w", err)
+	}
+	for path, device := range devices {
+		err := breakglass.RefuseRawDevice(path, device.Options)
+		if err != nil {
+			return err
+		}
+	}
 	var next seal.Keys
 	next, err = rekey.Generate(ctx, current)
 	if err != nil {
@@ -75,8 +92,7 @@ func (r *Rotation) ReplaceKeys(ctx context.Context, token []byte, current seal.K
 	failpoint.Hit("rotate-stored")
 	err = rekey.Commit(ctx, next)
 	if err != nil {
-		return fmt.Errorf("%w. Restart no pod until a repeat succeeds. If it rejects all stored keys, Vault wrote only part "+
-			"of the rekey: restore the snapshot from before this rotation", err)
+		return fmt.Errorf("%w: %w", errCommit, err)
 	}
 	failpoint.Hit("rotate-committed")
 	r.Log.Info("new keys stored and in effect", "shares", len(next), "threshold", r.Threshold)
@@ -86,17 +102,14 @@ func (r *Rotation) ReplaceKeys(ctx context.Context, token []byte, current seal.K
 // awaitUpgrade waits for the deletion of the upgrade key, which the standbys must be running to read.
 func (r *Rotation) awaitUpgrade(ctx context.Context, token []byte) error {
 	err := r.awaitPeers(ctx)
-	if err == nil {
-		err = r.awaitUpgradeKey(ctx, token)
-		if err != nil {
-			return fmt.Errorf("waiting for Vault to delete the upgrade key: %w", err)
-		}
-		err = r.awaitPeers(ctx)
-	}
 	if err != nil {
-		return fmt.Errorf("%w. That pod may lack the new encryption key, so restart it once it is ready", err)
+		return err
 	}
-	return nil
+	err = r.awaitUpgradeKey(ctx, token)
+	if err != nil {
+		return fmt.Errorf("waiting for Vault to delete the upgrade key: %w", err)
+	}
+	return r.awaitPeers(ctx)
 }
 
 // awaitPeers waits until every standby is unsealed and has applied the writes so far. A standby gets a new encryption

@@ -5,7 +5,10 @@
 // encryption key under the previous one (the upgrade key). The old keys and an old snapshot would therefore open all
 // later data, unless the rekey follows the deletion of the upgrade key. So would a snapshot from between the two steps.
 //
-// A rotation keeps no state. The key store always has the valid keys among its enabled versions, and a repeat starts
+// Vault's rekey is several writes, and can end after any of them. The rotation first saves the entry that the sidecar
+// needs to repair that (package keycheck).
+//
+// A rotation keeps no other state. The key store always has the valid keys among its enabled versions, and a repeat starts
 // again with a new encryption key, which makes the snapshots since the interruption harmless.
 package rotate
 
@@ -14,15 +17,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/provision"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
@@ -41,6 +48,10 @@ type Rotation struct {
 	Store       *custody.Client // the same as Ring's
 	Provisioner *provision.Provisioner
 	Taker       *snapshot.Taker // nil if no snapshots are taken
+	Control     control.Dir
+	KMS         *kms.Key // nil for a Shamir seal
+	// Verify returns an error unless the stored keys match this pod's storage.
+	Verify func(context.Context) error
 }
 
 // Run is the subcommand rotate.
@@ -58,9 +69,6 @@ func (r *Rotation) Run(ctx context.Context) error {
 	failpoint.Hit("rotate-prepared")
 	generator := breakglass.Generator{Vault: r.Vault, Store: r.Store, Ring: r.Ring, Preempt: true, Log: r.Log}
 	root, err := generator.Generate(ctx, stored)
-	if errors.Is(err, ceremony.ErrShares) {
-		err = fmt.Errorf("%w. Restart no pod until the key store has Vault's current keys", err)
-	}
 	if err != nil {
 		return fmt.Errorf("no key was changed: %w", err)
 	}
@@ -86,10 +94,6 @@ func (r *Rotation) prepare(ctx context.Context) (stored seal.Keys, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = r.awaitPeers(ctx)
-	if err != nil {
-		return nil, err
-	}
 	r.Log.Info(keys.Reading)
 	stored, err = r.Ring.AllShares(ctx)
 	if err == nil {
@@ -99,12 +103,46 @@ func (r *Rotation) prepare(ctx context.Context) (stored seal.Keys, err error) {
 		return stored, fmt.Errorf("a rotation must read and write the keys; if this pod's access to them was revoked, "+
 			"grant it until the rotation is complete: %w", err)
 	}
+	err = r.Verify(ctx)
+	if err != nil {
+		return stored, err
+	}
+	err = breakglass.RefuseRawDevices(ctx, r.Control, r.KMS, stored)
+	if err != nil {
+		return stored, err
+	}
+	err = r.awaitPeers(ctx)
+	if err != nil {
+		return stored, err
+	}
+	err = r.prepareRepair(ctx)
+	if err != nil {
+		return stored, err
+	}
 	// This completes the tokens of an interrupted rotation, and revokes its root token before the snapshot.
 	_, err = r.Provisioner.Ensure(ctx)
 	if err != nil {
 		return stored, err
 	}
 	return stored, r.snapshot(ctx)
+}
+
+// prepareRepair makes sure that the rekey can be repaired, after whichever write it ends.
+func (r *Rotation) prepareRepair(ctx context.Context) error {
+	entries, err := r.Control.KeyEntries(ctx)
+	if err != nil {
+		return err
+	}
+	// Vault stores the threshold after the keys. It would combine too few of the new keys if it missed that write.
+	threshold := entries.Config().Threshold
+	if r.Threshold > threshold {
+		r.Log.Warn("the new keys keep Vault's threshold, because a rotation cannot raise it safely", "threshold", threshold)
+		r.Threshold = threshold
+	}
+	if r.KMS != nil {
+		return nil
+	}
+	return r.Ring.SaveRootKey(ctx, entries[barrier.RootKeyPath])
 }
 
 func (r *Rotation) checkWriteAccess(ctx context.Context) error {
@@ -122,6 +160,9 @@ func (r *Rotation) checkWriteAccess(ctx context.Context) error {
 
 func (r *Rotation) rotate(ctx context.Context, root breakglass.Root) error {
 	err := r.ReplaceKeys(ctx, root.Token, root.Keys)
+	if errors.Is(err, errCommit) {
+		return fmt.Errorf("%w. %s", err, r.diagnose(ctx))
+	}
 	if err != nil {
 		return err
 	}
@@ -130,6 +171,18 @@ func (r *Rotation) rotate(ctx context.Context, root breakglass.Root) error {
 		return err
 	}
 	return r.snapshot(ctx)
+}
+
+// diagnose describes the storage after a commit that failed. Its last write may still be committed by the next leader.
+func (r *Rotation) diagnose(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	delay.Sleep(ctx, electionTime)
+	err := r.Verify(ctx)
+	if err != nil {
+		return "Checking the stored keys: " + err.Error()
+	}
+	return "The stored keys still unseal this pod"
 }
 
 func (r *Rotation) snapshot(ctx context.Context) error {

@@ -26,6 +26,7 @@ func (c container) prepare(ctx context.Context) error {
 	_ = os.RemoveAll(c.path(tmpDir))
 	_ = os.Mkdir(c.path(tmpDir), 0o755)
 	c.repairAuditFile()
+	c.prepareKeys()
 	if c.control.RecoveryRequested() {
 		c.recoverQuorum(ctx)
 	}

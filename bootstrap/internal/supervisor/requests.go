@@ -28,6 +28,8 @@ func (w *watcher) handle(request control.Request) (response control.Response) {
 		response.Defect, err = w.examine(request)
 	case control.ReadMemory:
 		response.MemoryUsed, response.MemoryLimit, err = w.memory()
+	case control.ReadKeyEntries:
+		response.KeyEntries, err = w.keyEntries()
 	default:
 		err = fmt.Errorf("the supervisor has no action %q", request.Action)
 	}

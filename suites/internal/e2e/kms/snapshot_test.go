@@ -39,7 +39,7 @@ func TestSnapshotFromBeforeARotation(t *testing.T) {
 	harness.Must(t, err)
 	name := snapshot.Name(time.Now(), info.Index, active.ClusterID)
 	var version int
-	_, err = fmt.Sscanf(info.RootKey.KeyVersion, environment.TestKey+"/cryptoKeyVersions/%d", &version)
+	_, err = fmt.Sscanf(info.Keys.RootKey().KeyVersion, environment.TestKey+"/cryptoKeyVersions/%d", &version)
 	harness.Must(t, err)
 	drill := s.startDrillPod(t, name, content.Bytes())
 
@@ -49,7 +49,7 @@ func TestSnapshotFromBeforeARotation(t *testing.T) {
 	harness.Cleanup(t, enable)
 	harness.Must(t, s.admin.ApplyKey(t.Context(), secretmanager.Key{Name: environment.TestKey, Rotate: true, Disabled: []int{version}}))
 	_, err = drill()
-	g.Expect(err).To(MatchError(ContainSubstring(info.RootKey.KeyVersion)))
+	g.Expect(err).To(MatchError(ContainSubstring(info.Keys.RootKey().KeyVersion)))
 	harness.Must(t, enable(t.Context()))
 	g.Expect(drill()).To(ContainSubstring("restore drill passed"))
 

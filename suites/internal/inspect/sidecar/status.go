@@ -52,6 +52,8 @@ type Keys struct {
 	// Result is KeysVerified or KeysInvalid, or anything else if the sidecar does not know.
 	Result string `json:"result"`
 	Why    string `json:"why"`
+	// Outdated is a warning with its fix if Vault needs older versions of its keys than the newest.
+	Outdated string `json:"outdated"`
 }
 
 // The results that are known.

@@ -124,7 +124,7 @@ func (a *Archive) openWith(o *original) error {
 	case a.defect != nil || a.seal.Threshold == 0: // without a seal configuration, only Vault can tell
 		return a.defect
 	case a.AutoUnseals() != (o.seal != nil):
-		return fmt.Errorf("it has the seal %.40q, unlike this Vault: it belongs to another Vault, or predates a seal migration", a.seal.SealType)
+		return fmt.Errorf("it has the seal %.40q, unlike this Vault: it belongs to another Vault, or predates a seal migration", a.seal.Type)
 	}
 	o.shares, o.threshold = a.seal.Shares, a.seal.Threshold
 	switch {

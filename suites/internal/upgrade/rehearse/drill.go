@@ -7,12 +7,12 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -30,7 +30,7 @@ var errUnusable = errors.New("the backup was not used")
 // checkCopyCanAudit returns errUnusable if a copy would log plaintext, or could not log at all.
 func checkCopyCanAudit(devices map[string]*api.Audit) error {
 	for _, path := range slices.Sorted(maps.Keys(devices)) {
-		if raw, _ := strconv.ParseBool(devices[path].Options["log_raw"]); raw {
+		if vaultclient.LogsRaw(devices[path].Options) {
 			return fmt.Errorf("%w, because the copy would write keys and secrets to its node's disk: "+
 				"enable the audit device %s without log_raw, and take a new backup", errUnusable, path)
 		}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package vaultdb
+
+const noAccessTime = 0
