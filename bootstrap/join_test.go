@@ -2,9 +2,14 @@ package main
 
 import (
 	"encoding/base64"
+	"fmt"
+	"path/filepath"
 	"testing"
 
+	. "github.com/onsi/gomega"
+
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
@@ -36,4 +41,33 @@ func TestJoinDespiteAWrongKey(t *testing.T) {
 	}
 	second.startSidecar()
 	second.await("ready", settle, ready)
+}
+
+// A pod that is stopped between its answer and its first data has Raft state, with which Vault refuses to join.
+func TestAnInterruptedJoinIsRepeated(t *testing.T) {
+	parallel(t)
+	g, r := NewWithT(t), newRig(t, 2)
+	first, second := r.pods[0], r.pods[1]
+	first.startVault()
+	first.startSidecar()
+	first.await("ready", settle, ready)
+
+	// The leader sends the data to an address at which nothing listens.
+	second.env = []string{fmt.Sprintf("VAULT_CLUSTER_ADDR=https://127.0.0.1:%d", testprogram.Port(t))}
+	second.startVault()
+	second.startSidecar()
+	second.await("waiting for its data", settle, explains("keys-stored", "replicating"))
+	must(t, second.stop())
+	second.Kill()
+
+	second.env = nil
+	second.startVault()
+	second.startSidecar()
+	second.await("ready", settle, ready)
+	setAside := filepath.Join(second.Data(), "unjoined-*")
+	g.Expect(filepath.Glob(setAside)).To(HaveLen(1))
+
+	second.restartVault()
+	g.Eventually(second.Client("").Sys().SealStatus, settle).Should(HaveField("Sealed", false))
+	g.Expect(filepath.Glob(setAside)).To(HaveLen(1), "a pod with data keeps it")
 }

@@ -40,7 +40,9 @@ func (c container) rebuild() error {
 	switch {
 	case fresh && c.autoUnseal() && mark.Purpose != storage.Restore:
 		// Another client could have called sys/init first and written data.
-		err = c.moveAside(fmt.Sprintf("abandoned-%d", asked.Unix()))
+		dir := fmt.Sprintf("abandoned-%d", asked.Unix())
+		c.logf("moving storage whose keys were lost to %s, as the bootstrap sidecar asked", dir)
+		err = c.moveAside(dir)
 	case fresh:
 		c.logf("emptying storage that was never opened, as the bootstrap sidecar asked")
 		err = errors.Join(os.RemoveAll(c.path(dataDir, raftFiles[0])), os.RemoveAll(c.path(dataDir, raftFiles[1])))
@@ -53,7 +55,6 @@ func (c container) rebuild() error {
 }
 
 func (c container) moveAside(dir string) error {
-	c.logf("moving storage whose keys were lost to %s, as the bootstrap sidecar asked", dir)
 	err := os.MkdirAll(c.path(dataDir, dir), 0o755)
 	if err != nil {
 		return err

@@ -27,6 +27,7 @@ func (c container) prepare(ctx context.Context) error {
 	_ = os.Mkdir(c.path(tmpDir), 0o755)
 	c.repairAuditFile()
 	c.prepareKeys()
+	c.discardUnfinishedJoin()
 	if c.control.RecoveryRequested() {
 		c.recoverQuorum(ctx)
 	}
