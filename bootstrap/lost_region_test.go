@@ -166,7 +166,12 @@ func (l *lostRegionTest) recover(t *testing.T) {
 	empty := l.await("unable to read the claim", settle, explains("uninitialised", r.Ring.ClaimID(), "unavailable"))
 	g.Expect(empty.Initialised).To(BeFalse())
 
-	must(t, l.restoreLatest(t))
+	more := []string{"-supersede", snapshot.Named(l.firstSnapshot()).Cluster}
+	if !l.liveTokens { // the release's snapshots are from an earlier version of Vault
+		g.Expect(l.restoreLatest(t, more...)).To(MatchError(restore.ErrVersion))
+		more = append(more, "-upgrade")
+	}
+	must(t, l.restoreLatest(t, more...))
 	l.requireServing(t)
 	l.restartVault()
 	l.requireServing(t)
@@ -177,10 +182,6 @@ func (l *lostRegionTest) recover(t *testing.T) {
 
 	r.Heal()
 	l.restartVault() // the sidecar would otherwise check again only after a minute
-	if !l.liveTokens {
-		l.await("unable to ask the earlier release", settle, explains("blocked", "take-over", "--supersede"))
-		must(t, l.takeOver(l.kube.token, snapshot.Named(l.firstSnapshot()).Cluster))
-	}
 	history := func() (keys.History, error) { return r.Ring.ReadHistory(t.Context()) }
 	g.Eventually(history, settle).Should(Satisfy(func(h keys.History) bool { return h.Outdated(h.Initial().Deployment(), time.Now()) }))
 	l.await("provisioned without a warning", settle, func(s status.Status) bool {

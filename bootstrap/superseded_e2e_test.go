@@ -7,6 +7,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testnet"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
@@ -17,7 +18,12 @@ func TestTwoVaultsWithCloudKMS(t *testing.T) {
 	testnet.Isolated(t, func(t *testing.T) { testOnlyOneVaultServes(t, true) })
 }
 
-// A restore during an outage of the key store stops no Vault that is running.
+func TestACloneWithCloudKMS(t *testing.T) {
+	testprogram.Vault(t)
+	testnet.Isolated(t, func(t *testing.T) { testAClone(t, true) })
+}
+
+// A restore during an outage of the key store stops the Vault that it names when the key store recovers.
 func TestTwoVaultsAfterAnOutage(t *testing.T) {
 	testprogram.Vault(t)
 	r, old, restored := newSites(t, false)
@@ -26,12 +32,11 @@ func TestTwoVaultsAfterAnOutage(t *testing.T) {
 	restored.start()
 	restored.await("empty", settle, explains("waiting", "restore a snapshot"))
 	r.Fault(secretmanager.Fault{Mode: secretmanager.FaultUnavailable, Method: "AddSecretVersion"})
-	must(t, restored.restoreLatest(t))
+	must(t, restored.restoreLatest(t, "-supersede", old.name()))
+	restored.await("reporting both Vaults", settle, warns(status.SecondVault, "--supersede "+old.name()))
+	NewWithT(t).Expect(old.Active()).To(BeTrue())
 
 	r.Heal()
-	restored.await("reporting both Vaults", settle, explains("blocked", "is running", "--supersede "+old.name()))
-	NewWithT(t).Expect(old.Active()).To(BeTrue())
-	must(t, restored.takeOver(restored.token, old.name()))
 	old.awaitSuperseded(restored, true)
-	restored.await("serving", settle, serves)
+	restored.await("serving", settle, servesAlone)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
+	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
@@ -91,6 +92,14 @@ func (s site) awaitSuperseded(by site, running bool) {
 	s.await("superseded", settle, explains("blocked", "take-over --supersede "+by.name()))
 }
 
+func warns(kind status.WarningKind, text string) func(status.Status) bool {
+	return func(s status.Status) bool { return serves(s) && strings.Contains(s.Warnings[kind], text) }
+}
+
+func servesAlone(s status.Status) bool {
+	return serves(s) && s.Warnings[status.SecondVault] == "" && s.Warnings[status.IncompleteClaim] == ""
+}
+
 func (p *pod) takeOver(token, named string) error {
 	args := p.commandArgs("-kube-token-file", token, "-control-dir", string(p.container.Control()), "-supersede", named)
 	return takeover.Main(p.rig.T.Context(), args, os.LookupEnv, slog.New(slog.NewJSONHandler(&p.log, nil)))
@@ -109,15 +118,29 @@ func testOnlyOneVaultServes(t *testing.T, autoUnseal bool) {
 	restored.start()
 	restored.await("empty", settle, explains("waiting", "restore a snapshot"))
 
-	// A mistake stops nothing.
-	g.Expect(restored.restoreLatest(t)).To(MatchError(ContainSubstring("is running. If this Vault is meant to replace it")))
+	// A mistake stops nothing, whether or not the key store works for either Vault.
+	claimFault := func(mode secretmanager.FaultMode, method string) {
+		r.Heal()
+		r.Fault(secretmanager.Fault{Mode: mode, Method: method, Secret: r.Ring.ClaimID()})
+	}
+	namesOld := MatchError(ContainSubstring("`--supersede " + old.name() + "`"))
+	g.Expect(restored.restoreLatest(t)).To(namesOld)
+	claimFault(secretmanager.FaultUnavailable, "AddSecretVersion")
+	g.Expect(restored.restoreLatest(t)).To(namesOld)
+	claimFault(secretmanager.FaultDeny, "AccessSecretVersion")
+	g.Expect(restored.restoreLatest(t)).To(MatchError(MatchRegexp("cannot determine.*`--supersede [0-9a-f]{8}`")))
+	r.Heal()
+	must(t, old.stop())
+	g.Expect(restored.restoreLatest(t)).To(namesOld, "silence is not consent")
+	old.startSidecar()
+	g.Expect(restored.Client("").Sys().InitStatus()).To(BeFalse())
 	g.Expect(restored.takeOver(restored.token, old.name())).To(MatchError(ContainSubstring("is empty")))
 	g.Expect(old.Active()).To(BeTrue())
 
 	// A lost cluster returns, and later gets a new CA.
 	g.Eventually(filepath.Join(old.markers(), "served"), settle).Should(BeARegularFile())
 	old.powerOff()
-	must(t, restored.restoreLatest(t))
+	must(t, restored.restoreLatest(t, "-supersede", old.name()))
 	restored.await("serving", settle, serves)
 	unseals := strings.Count(old.log.String(), "vault unsealed")
 	old.start()
@@ -127,6 +150,22 @@ func testOnlyOneVaultServes(t *testing.T, autoUnseal bool) {
 	g.Expect(strings.Count(old.log.String(), "vault unsealed")).To(Equal(unseals))
 	g.Expect(old.log.String()).NotTo(ContainSubstring("remove"))
 
+	// It remembers that after a cleanup of the claim, which the other Vault reports.
+	old.powerOff()
+	history, err := r.Ring.ReadHistory(t.Context())
+	must(t, err)
+	for _, signature := range history {
+		must(t, r.Store.Disable(t.Context(), r.Ring.ClaimID(), signature.Version))
+	}
+	old.start()
+	old.awaitSuperseded(restored, false)
+	restored.await("reporting the gaps", settle, warns(status.IncompleteClaim, "versions 1, 2, 3 of"))
+	g.Expect(old.Active()).To(BeFalse())
+	for _, signature := range history {
+		must(t, r.Operator().Enable(t.Context(), r.Ring.ClaimID(), signature.Version))
+	}
+	restored.await("without a warning", settle, servesAlone)
+
 	// One command reverses it, and the running Vault stops.
 	must(t, old.takeOver(old.token, restored.name()))
 	old.await("serving", settle, serves)
@@ -135,7 +174,7 @@ func testOnlyOneVaultServes(t *testing.T, autoUnseal bool) {
 
 	// An unreadable claim blocks no unseal.
 	old.powerOff()
-	r.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Method: "AccessSecretVersion", Secret: r.Ring.ClaimID()})
+	claimFault(secretmanager.FaultDeny, "AccessSecretVersion")
 	old.start()
 	old.await("serving", settle, serves)
 }

@@ -35,6 +35,14 @@ type Claim struct {
 	Event Event `json:"event,omitempty"`
 	// FromSnapshot marks the Superseding of a restore, which replaced the holder's own data at the time At.
 	FromSnapshot bool `json:"fromSnapshot,omitempty"`
+	// Supersedes lists the deployments that a Superseding stops. Earlier releases omit it, and mean all others.
+	Supersedes []string `json:"supersedes,omitzero"`
+	// Gaps is the number of versions that the signer of a Superseding could not read.
+	Gaps int `json:"gaps,omitempty"`
+	// Formerly is the name under which the holder's data served before. Renamed means that a running pod saw its name
+	// change, which proves that both names are one deployment. Otherwise, the holder may be a clone.
+	Formerly string `json:"formerly,omitempty"`
+	Renamed  bool   `json:"renamed,omitempty"`
 }
 
 // Event is the reason for a signature.
@@ -46,7 +54,7 @@ const (
 	Serving Event = "serving"
 	// Asking requires every other running Vault to sign as Serving. It changes nothing else.
 	Asking Event = "asking"
-	// Superseding makes the holder's Vault the only one that may serve.
+	// Superseding stops other Vaults, so that the holder's is the only one that may serve.
 	Superseding Event = "superseding"
 	// Removed means that the holder's data is deleted, so that an empty Vault can start in its place.
 	Removed Event = "removed"
@@ -131,13 +139,18 @@ func (r *Ring) Take(ctx context.Context, holder string, now time.Time) (Claim, e
 
 // Sign writes the claim and reads it back.
 func (r *Ring) Sign(ctx context.Context, c Claim) (Claim, error) {
+	return r.signWith(ctx, c, r.PutVersion)
+}
+
+func (r *Ring) signWith(ctx context.Context, c Claim, put func(context.Context, string, []byte) (string, error)) (Claim, error) {
 	c.At = c.At.UTC().Truncate(time.Second)
 	raw, err := json.Marshal(c)
 	if err != nil {
 		return Claim{}, fmt.Errorf("encoding the initialization claim: %w", err)
 	}
 	failpoint.Hit("before-sign-" + string(c.Phase))
-	if err := r.Put(ctx, r.ClaimID(), raw); err != nil {
+	_, err = put(ctx, r.ClaimID(), raw)
+	if err != nil {
 		return Claim{}, err
 	}
 	failpoint.Hit("after-sign-" + string(c.Phase))

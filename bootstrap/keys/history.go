@@ -23,7 +23,14 @@ type Signature struct {
 	Version string
 }
 
-// History holds the readable versions of the claim, oldest first.
+// number returns the version as a number, which orders the signatures.
+func (s Signature) number() int {
+	n, _ := strconv.Atoi(s.Version) // set by extend
+	return n
+}
+
+// History holds the versions of the claim, oldest first. One that is disabled or destroyed has a zero Claim, or is
+// omitted by [Ring.ReadHistory].
 type History []Signature
 
 // DeploymentOf returns the NAMESPACE@CLUSTER of a [Holder], or "" if the holder is only a pod name.
@@ -46,19 +53,48 @@ func (c Claim) Deployment() string { return DeploymentOf(c.Holder) }
 // ReadHistory reads all versions of the claim. Reading by number gives every reader the same result immediately.
 func (r *Ring) ReadHistory(ctx context.Context) (History, error) { return r.extend(ctx, nil, true) }
 
-// extend returns known with the versions that follow it. Unless it is strict, it skips one that it cannot parse.
-func (r *Ring) extend(ctx context.Context, known History, strict bool) (History, error) {
-	history, last := slices.Clip(known), 0
-	if len(known) > 0 {
-		last, _ = strconv.Atoi(known[len(known)-1].Version) // set below
+// ReadAll is like ReadHistory, but keeps the gaps, and skips a version that it cannot parse.
+func (r *Ring) ReadAll(ctx context.Context) (History, error) { return r.extend(ctx, nil, false) }
+
+// Last returns the number of the newest version, or 0.
+func (h History) Last() int {
+	if len(h) == 0 {
+		return 0
 	}
-	for number := last + 1; ; number++ {
+	return h[len(h)-1].number()
+}
+
+// Gaps returns the versions that are disabled or destroyed, unless a Vault has taken over in spite of them.
+func (h History) Gaps() (versions []string) {
+	for _, s := range h {
+		if !s.Found() {
+			versions = append(versions, s.Version)
+		}
+	}
+	seen := 0
+	for _, s := range h {
+		if !s.Found() {
+			seen++
+		} else if s.Event == Superseding && seen == len(versions) && seen <= s.Gaps {
+			return nil
+		}
+	}
+	return versions
+}
+
+// extend returns known with the versions that follow it.
+func (r *Ring) extend(ctx context.Context, known History, strict bool) (History, error) {
+	history := slices.Clip(known)
+	for number := known.Last() + 1; ; number++ {
 		version := strconv.Itoa(number)
 		s, err := r.ReadVersion(ctx, r.ClaimID(), version)
 		switch {
 		case errors.Is(err, custody.ErrNotFound):
 			return history, nil
 		case errors.Is(err, custody.ErrCorrupt), errors.Is(err, custody.ErrState):
+			if !strict {
+				history = append(history, Signature{Version: version})
+			}
 			continue
 		case err != nil:
 			return nil, err
@@ -78,16 +114,25 @@ func (r *Ring) extend(ctx context.Context, known History, strict bool) (History,
 // signed. The first signature wins, along with its holder's later ones.
 func (h History) Initial() (initial Signature) {
 	for _, s := range h {
-		if !initial.Found() || s.follows(initial.Claim) && !s.Restored && !s.Retired {
+		if s.Found() && (!initial.Found() || s.follows(initial.Claim) && !s.Restored && !s.Retired) {
 			initial = s
 		}
 	}
 	return initial
 }
 
+// initializer returns the signature of the deployment that initialized Vault. It is zero if those versions are missing.
+func (h History) initializer() Signature {
+	initial := h.Initial()
+	if initial.Restored || initial.Retired {
+		return Signature{}
+	}
+	return initial
+}
+
 // Initialized reports whether a deployment is known to have initialized Vault.
 func (h History) Initialized(deployment string) bool {
-	return deployment != "" && DeploymentOf(h.Initial().Holder) == deployment
+	return deployment != "" && h.initializer().Deployment() == deployment
 }
 
 // SeriesSuffix returns what follows the cluster ID in the names of a deployment's snapshots.
@@ -102,85 +147,15 @@ func (h History) SeriesSuffix(deployment string) string {
 // Author returns the deployment that took the snapshots of a series, or "" if it never signed the claim.
 func (h History) Author(series string) string {
 	if !strings.Contains(series, ".") {
-		return h.Initial().Deployment()
+		return h.initializer().Deployment()
 	}
 	for _, s := range h {
 		// While the claim is unreadable, the deployment that initialized Vault also uses a suffix.
-		if strings.HasSuffix(series, History(nil).SeriesSuffix(s.Deployment())) {
+		if s.Found() && strings.HasSuffix(series, History(nil).SeriesSuffix(s.Deployment())) {
 			return s.Deployment()
 		}
 	}
 	return ""
-}
-
-// member is a deployment that uses or once used the keys.
-type member struct {
-	Claim               // with which it last started to use them
-	watches      bool   // its sidecars respond to Asking
-	retired      bool   // it no longer needs the keys
-	removed      bool   // its data is known to be deleted
-	supersededBy string // a deployment
-}
-
-// mayServe reports whether the deployment is listed, and neither retired nor superseded.
-func (m member) mayServe() bool { return m.Found() && !m.retired && m.supersededBy == "" }
-
-// members replays the history. own is zero if the deployment never used the keys.
-func (h History) members(deployment string) (own member, others []member) {
-	if len(h) == 0 {
-		return own, nil
-	}
-	all := []member{{Claim: h.Initial().Claim}}
-	for _, s := range h {
-		i := slices.IndexFunc(all, func(m member) bool { return m.Deployment() == s.Deployment() })
-		if s.Event == Asking || i < 0 && !s.Restored {
-			continue
-		}
-		if i < 0 {
-			i, all = len(all), append(all, member{Claim: s.Claim})
-		}
-		switch {
-		case s.Event == Superseding:
-			for other := range all {
-				all[other].supersededBy = s.Deployment()
-			}
-			all[i] = member{Claim: s.Claim, watches: true}
-		case s.Event == Serving:
-			all[i].watches = true
-		case s.Retired:
-			all[i].retired, all[i].removed = true, s.Event == Removed
-		case s.Restored: // by an earlier release
-			all[i].retired, all[i].removed = false, false
-		}
-	}
-	for _, m := range all {
-		if m.Deployment() == deployment {
-			own = m
-		} else {
-			others = append(others, m)
-		}
-	}
-	return own, others
-}
-
-// Users returns the signature of the deployment, which is zero unless it uses the keys, and those of the other users.
-func (h History) Users(deployment string) (own Claim, others []Claim) {
-	self, members := h.members(deployment)
-	if !self.retired {
-		own = self.Claim
-	}
-	for _, m := range members {
-		if !m.retired {
-			others = append(others, m.Claim)
-		}
-	}
-	return own, others
-}
-
-// Outdated reports whether a deployment was superseded or retired, or has restored a snapshot since a time.
-func (h History) Outdated(deployment string, at time.Time) bool {
-	own, _ := h.members(deployment)
-	return own.Found() && (!own.mayServe() || own.FromSnapshot && at.Before(own.At))
 }
 
 // Leave records that the Vault of holder has no data, and no longer needs the keys.

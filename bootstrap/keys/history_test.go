@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 )
@@ -33,7 +34,7 @@ func TestUsersOfTheKeys(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: the users are %q, want %q", name, got, c.want)
 		}
-		if initial := history.Initial().Claim; initial != stored {
+		if initial := history.Initial().Claim; !reflect.DeepEqual(initial, stored) {
 			t.Errorf("%s: the initial claim is %+v", name, initial)
 		}
 	}

@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,144 +9,147 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
-	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // WatchInterval is how often every sidecar reads the claim. Only tests change it.
 var WatchInterval = 10 * time.Second
 
-// ErrRefused means that superseding another Vault could stop production.
+// ErrRefused means that a request could stop a Vault that it does not name, or serve next to one.
 var ErrRefused = errors.New("no Vault was superseded")
 
 // Request is the intent to become the only Vault that serves. It is stored until it is fulfilled.
 type Request struct {
 	At      time.Time `json:"at"`
 	Restore bool      `json:"restore,omitempty"`
-	// Named are the Vaults to supersede even if they are running, each as NAMESPACE@CLUSTER or as its snapshots' series.
+	// Named are the Vaults to supersede, each as NAMESPACE@CLUSTER or as its snapshots' series.
 	Named []string `json:"named,omitempty"`
-	// Cleared is the number of signatures that preceded a successful [User.Clear].
-	Cleared int `json:"cleared,omitempty"`
+	// Seen is the newest version of the claim when the request was checked, or 0 if the claim was unreadable.
+	Seen int `json:"seen,omitempty"`
+	// Series is that of the snapshot to restore. It names the lost Vault if the claim cannot.
+	Series string `json:"-"`
 }
 
-// seriesName matches the last part of a snapshot's name.
-var seriesName = regexp.MustCompile(`^[0-9a-f]{8}(\.[0-9a-f]{8})?$`)
+var (
+	// seriesName matches the last part of a snapshot's name.
+	seriesName     = regexp.MustCompile(`^[0-9a-f]{8}(\.[0-9a-f]{8})?$`)
+	deploymentName = regexp.MustCompile(`^[a-z0-9-]{1,63}@[0-9a-f]{8}$`)
+)
 
-// plan is what a request means for a history.
-type plan struct {
-	history History
-	named   []string // deployments
-	rivals  []member // the other deployments that may serve
-	needed  bool     // the claim must be signed
+// InPlace reports whether the claim shows that the user's deployment may already serve.
+func (u User) InPlace(h History) bool {
+	own := h.roster().get(u.deployment())
+	return own.mayServe() && !own.doubtful
 }
 
-func (u User) plan(ctx context.Context, request Request) (p plan, err error) {
-	p.history, err = u.Read(ctx, nil)
-	if err != nil || !u.governs(p.history) {
-		return p, err
-	}
-	own, others := p.history.members(u.deployment())
-	if request.Restore && len(request.Named) == 0 && own.mayServe() && own.At.Before(request.At.Truncate(time.Second)) {
-		return p, nil // a restore in place
-	}
-	var known []string
-	for _, other := range others {
-		known = append(known, other.Deployment())
-		if other.mayServe() {
-			p.rivals = append(p.rivals, other)
+// Check returns ErrRefused unless the request names every other Vault that may serve. unread is the error of reading
+// the history. needed reports whether the request must be fulfilled with [User.Supersede].
+func (u User) Check(h History, unread error, request Request) (needed bool, err error) {
+	for _, name := range request.Named {
+		if !seriesName.MatchString(name) && !deploymentName.MatchString(name) {
+			return false, fmt.Errorf("%w: --supersede %q is not the name of a Vault: omit the flag to see the name", ErrRefused, name)
 		}
 	}
+	unnamed, gaps := len(request.Named) == 0, h.Gaps()
+	switch {
+	case u.deployment() == "":
+		return false, nil
+	case unread != nil && unnamed:
+		return false, undecided(unread, request)
+	case unread != nil:
+		return true, nil
+	case request.Restore && unnamed && u.InPlace(h):
+		return false, nil
+	case len(gaps) == 0 && !u.governs(h):
+		return false, nil
+	}
+	_, err = u.resolve(h, request)
+	if err == nil && request.Restore && unnamed && len(gaps) > 0 {
+		err = undecided(u.Ring.Incomplete(gaps), request)
+	}
+	return err == nil, err
+}
+
+// Incomplete describes the gaps of a history.
+func (r *Ring) Incomplete(gaps []string) error {
+	return fmt.Errorf("versions %s of secret %s are disabled or destroyed", strings.Join(gaps, ", "), r.ClaimID())
+}
+
+func undecided(cause error, request Request) error {
+	return fmt.Errorf("%w: cannot determine which other Vaults have the same keys: %w. Fix that and try again. If the "+
+		"Vault that this one replaces is lost, pass `--supersede %s`", ErrRefused, cause, cmp.Or(request.Series, "NAME"))
+}
+
+// resolve returns the other deployments that a request names, or ErrRefused if one that may serve is not among them.
+func (u User) resolve(h History, request Request) ([]string, error) {
+	r, named := h.roster(), []string{} // not nil, which would mean all others
+	incomplete := slices.ContainsFunc(h, func(s Signature) bool { return !s.Found() })
 	for _, name := range request.Named {
 		deployment := name
 		if seriesName.MatchString(name) {
-			deployment = p.history.Author(name)
+			deployment = h.Author(name)
 		}
-		if !slices.Contains(known, deployment) {
-			return p, fmt.Errorf("%w: --supersede names %q, but the other Vaults with these keys are %q", ErrRefused, name, known)
+		known := r.get(deployment).Found() || slices.ContainsFunc(h, func(s Signature) bool { return s.Deployment() == deployment })
+		switch {
+		case deployment == u.deployment(), r.get(u.deployment()).is(deployment):
+		case !known && !incomplete:
+			return nil, fmt.Errorf("%w: --supersede names %q, but the other Vaults that may serve from these keys are %q",
+				ErrRefused, name, r.rivals(u.deployment()).names())
+		case deployment != "":
+			named = append(named, deployment)
 		}
-		p.named = append(p.named, deployment)
 	}
-	p.needed = !own.mayServe() || len(p.rivals) > 0
-	return p, nil
-}
-
-// Clear returns ErrRefused if a Vault that the request does not name may be running. It asks through the claim. A sign
-// of life in another place would not do: the snapshots may have been copied from where that Vault stores them.
-func (u User) Clear(ctx context.Context, request *Request) error {
-	p, err := u.plan(ctx, *request)
-	if err != nil {
-		return err
-	}
-	unnamed := slices.DeleteFunc(p.rivals, func(m member) bool { return slices.Contains(p.named, m.Deployment()) })
-	for _, rival := range unnamed {
+	rivals := r.rivals(u.deployment())
+	for _, rival := range rivals {
+		if slices.ContainsFunc(named, rival.is) {
+			continue
+		}
+		state := "may be running"
 		if !rival.watches {
-			return p.refusal(rival.Claim, "has an earlier release, which neither reports that it is running nor stops by "+
-				"itself (scale it to zero)")
+			state += " with an earlier release, which does not stop by itself (scale it to zero)"
 		}
+		return nil, refusal(rival.Deployment(), state, rivals)
 	}
-	if len(unnamed) > 0 {
-		err = u.ask(ctx, p)
-	}
-	if errors.Is(err, custody.ErrDenied) {
-		return p.refusal(unnamed[0].Claim, fmt.Sprintf("cannot be asked whether it is running (%v)", err))
-	}
-	if err == nil {
-		request.Cleared = len(p.history)
-	}
-	return err
+	return named, nil
 }
 
-// ask gives the other sidecars two intervals to respond.
-func (u User) ask(ctx context.Context, p plan) error {
-	// For earlier releases, the signature repeats whether this deployment uses the keys.
-	listed := u.Listed(p.history)
-	err := u.sign(ctx, Claim{Event: Asking, Restored: listed, Retired: !listed})
-	const reads = 10
-	for read, history := 0, p.history; read < reads && err == nil; read++ {
-		delay.Sleep(ctx, 2*WatchInterval/reads)
-		history, err = u.Read(ctx, history)
-		if err == nil {
-			err = u.objection(p, history[len(p.history):])
-		}
-	}
-	return err
-}
-
-// objection returns ErrRefused if the signatures include a sign of life of a Vault that is not named.
-func (u User) objection(p plan, later History) error {
-	for _, s := range later {
-		if s.Restored && s.Event != Asking && s.Deployment() != u.deployment() && !slices.Contains(p.named, s.Deployment()) {
-			return p.refusal(s.Claim, "is running")
-		}
-	}
-	return nil
-}
-
-func (p plan) refusal(rival Claim, reason string) error {
+func refusal(rival, state string, rivals roster) error {
 	return fmt.Errorf("%w: the Vault %s has the same keys, and %s. If this Vault is meant to replace it, pass "+
-		"--supersede %s", ErrRefused, rival.Deployment(), reason, strings.Join(append(p.named, rival.Deployment()), ","))
+		"`--supersede %s`", ErrRefused, rival, state, strings.Join(rivals.names(), ","))
 }
 
-// Supersede makes the user's Vault the only one that may serve, and returns the deployments that must stop. The request
-// must be cleared. It is refused if another Vault has shown a sign of life or has taken over since.
+// Supersede makes the user's Vault the only one that may serve, and returns the deployments that must stop. It is
+// refused if another Vault has been listed or has taken over since the request was checked.
 func (u User) Supersede(ctx context.Context, request Request) (stopped []string, err error) {
-	p, err := u.plan(ctx, request)
-	if err != nil || !p.needed {
-		return nil, err
-	}
-	for _, s := range p.history {
-		// A time in the future shows a wrong clock, which must not prevent a reversal.
-		if s.Event == Superseding && s.Deployment() != u.deployment() && s.At.After(request.At) && s.At.Before(time.Now()) {
-			return nil, p.refusal(s.Claim, "has taken over since")
-		}
-	}
-	err = u.objection(p, p.history[min(request.Cleared, len(p.history)):])
+	h, err := u.Read(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	for _, rival := range p.rivals {
-		stopped = append(stopped, rival.Deployment())
+	needed, err := u.Check(h, nil, request)
+	if !needed {
+		return nil, err
 	}
-	return stopped, u.sign(ctx, Claim{Event: Superseding, Restored: true, FromSnapshot: request.Restore, At: request.At})
+	named, err := u.resolve(h, request)
+	if err != nil {
+		return nil, err
+	}
+	rivals, gaps := h.roster().rivals(u.deployment()), 0
+	for _, s := range h {
+		if s.Event == Superseding && rivals.get(s.Deployment()).Found() && request.precedes(s) {
+			return nil, refusal(s.Deployment(), "has taken over since", rivals)
+		}
+		if !s.Found() {
+			gaps++
+		}
+	}
+	return rivals.names(), u.sign(ctx, Claim{Event: Superseding, Restored: true, FromSnapshot: request.Restore,
+		At: request.At, Supersedes: named, Gaps: gaps})
+}
+
+// precedes reports whether the operator made the request before a signature.
+func (r Request) precedes(s Signature) bool {
+	if r.Seen > 0 {
+		return s.number() > r.Seen
+	}
+	// A time in the future shows a wrong clock, which must not prevent a reversal.
+	return s.At.After(r.At) && s.At.Before(time.Now())
 }

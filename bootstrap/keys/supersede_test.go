@@ -1,8 +1,9 @@
 package keys
 
 import (
-	"context"
 	"encoding/json"
+	"errors"
+	"strconv"
 	"testing"
 	"time"
 
@@ -11,10 +12,25 @@ import (
 
 func init() { WatchInterval = 100 * time.Millisecond }
 
-const old, restored = "vault@0000000a", "vault@0000000b"
+const old, restored, third = "vault@0000000a", "vault@0000000b", "vault@0000000c"
 
 func signature(deployment string, event Event) Claim {
 	return Claim{Holder: "vault-0." + deployment, Phase: Stored, Event: event, Restored: event != Removed, Retired: event == Removed}
+}
+
+// historyOf returns the claim of a Vault that old has initialized. A zero claim is a gap.
+func historyOf(later ...Claim) (h History) {
+	for i, c := range append([]Claim{{Holder: "vault-0." + old, Phase: Stored, Event: Serving}}, later...) {
+		h = append(h, Signature{Claim: c, Version: strconv.Itoa(i + 1)})
+	}
+	return h
+}
+
+// formerly is the signature of data that has a new name.
+func formerly(deployment, earlier string, renamed bool) Claim {
+	c := signature(deployment, Serving)
+	c.Formerly, c.Renamed = earlier, renamed
+	return c
 }
 
 func TestStanding(t *testing.T) {
@@ -62,80 +78,122 @@ func TestACopyWritesOnlyItsOwnKeys(t *testing.T) {
 }
 
 func TestSupersede(t *testing.T) {
+	clone, renamed := formerly(third, old, false), formerly(third, old, true)
 	for name, c := range map[string]struct {
-		event   Event // of the initialization
-		running bool
+		later   []Claim
+		disable string // a version
 		into    string
 		named   []string
 		refusal string
 		stops   bool
 	}{
-		"lost":                      {event: Serving, into: restored, stops: true},
-		"running":                   {event: Serving, running: true, into: restored, refusal: "is running"},
-		"running, named":            {event: Serving, running: true, into: restored, named: []string{old}, stops: true},
-		"running, named by series":  {event: Serving, running: true, into: restored, named: []string{"8d2c085e"}, stops: true},
-		"a wrong name":              {event: Serving, into: restored, named: []string{"yes"}, refusal: old},
-		"an earlier release":        {into: restored, refusal: "--supersede " + old},
-		"an earlier release, named": {into: restored, named: []string{old}, stops: true},
-		"in place":                  {into: old},
+		"silent":                  {into: restored, refusal: "`--supersede " + old + "`"},
+		"named":                   {into: restored, named: []string{old}, stops: true},
+		"named by its series":     {into: restored, named: []string{"8d2c085e"}, stops: true},
+		"no name":                 {into: restored, named: []string{"yes"}, refusal: "not the name of a Vault"},
+		"a wrong name":            {into: restored, named: []string{third}, refusal: old},
+		"in place":                {into: old},
+		"in place, with its name": {into: old, named: []string{old}},
+		"in place, with a clone":  {later: []Claim{clone}, into: old},
+		"in place, renamed":       {later: []Claim{renamed}, into: third},
+		"one of two": {later: []Claim{clone}, into: restored, named: []string{third},
+			refusal: "`--supersede " + old + "," + third + "`"},
+		"renamed":               {later: []Claim{renamed}, into: restored, refusal: "`--supersede " + third + "`"},
+		"renamed, named":        {later: []Claim{renamed}, into: restored, named: []string{third}, stops: true},
+		"a gap":                 {disable: "1", into: restored, refusal: "versions 1 of secret"},
+		"a gap, named":          {disable: "1", into: restored, named: []string{old}, stops: true},
+		"in place, after a gap": {later: []Claim{signature(restored, Superseding)}, disable: "2", into: old, refusal: "versions 2 of"},
+		"in place, heard since": {later: []Claim{signature(old, Serving)}, disable: "1", into: old},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
 			ring, _, _ := newRing(t)
-			original := User{Ring: ring, Holder: "vault-0." + old}
-			_, err := ring.Sign(t.Context(), Claim{Holder: original.Holder, Phase: Stored, Event: c.event})
-			g.Expect(err).NotTo(HaveOccurred())
-			if c.running {
-				ring = &Ring{Store: answering{ring.Store, original}, Prefix: ring.Prefix}
+			for _, s := range historyOf(c.later...) {
+				g.Expect(ring.Sign(t.Context(), s.Claim)).Error().To(Succeed())
 			}
-
-			user, request := User{Ring: ring, Holder: "vault-0." + c.into}, Request{At: time.Now(), Restore: true, Named: c.named}
-			err = user.Clear(t.Context(), &request)
-			if err == nil {
-				_, err = user.Supersede(t.Context(), request)
+			if c.disable != "" {
+				g.Expect(ring.Store.Disable(t.Context(), ring.ClaimID(), c.disable)).To(Succeed())
 			}
+			user := User{Ring: ring, Holder: "vault-0." + c.into}
+			_, err := user.Supersede(t.Context(), Request{At: time.Now(), Restore: true, Named: c.named})
+			history, unread := ring.ReadAll(t.Context())
+			g.Expect(unread).NotTo(HaveOccurred())
 			if c.refusal == "" {
 				g.Expect(err).NotTo(HaveOccurred())
 			} else {
 				g.Expect(err).To(And(MatchError(ErrRefused), MatchError(ContainSubstring(c.refusal))))
+				g.Expect(history).To(HaveLen(1+len(c.later)), "a refusal changes nothing")
 			}
-			history, err := ring.ReadHistory(t.Context())
-			g.Expect(err).NotTo(HaveOccurred())
+			original := User{Ring: ring, Holder: "vault-0." + old}
 			g.Expect(original.Standing(history).SupersededBy != "").To(Equal(c.stops))
-			_, others := history.Users(old)
-			g.Expect(len(others) > 0).To(Equal(c.stops), "only a completed restore uses the keys")
 		})
 	}
+}
+
+func TestAnUnreadableClaimRequiresAName(t *testing.T) {
+	g, user, unread := NewWithT(t), User{Holder: "vault-0." + restored}, errors.New("denied")
+	request := Request{Restore: true, Series: "8d2c085e"}
+	_, err := user.Check(nil, unread, request)
+	g.Expect(err).To(And(MatchError(ErrRefused), MatchError(ContainSubstring("`--supersede 8d2c085e`"))))
+	request.Named = []string{request.Series}
+	g.Expect(user.Check(nil, unread, request)).To(BeTrue())
+}
+
+func TestAnEarlierReleaseMustBeStoppedManually(t *testing.T) {
+	_, err := User{Holder: "vault-0." + restored}.Check(History{{Holder: "vault-0." + old, Phase: Stored}}, nil, Request{})
+	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("scale it to zero")))
 }
 
 func TestWhatHappensDuringARestoreRefusesIt(t *testing.T) {
 	takeOver := signature(old, Superseding)
 	takeOver.At = time.Now().Add(-time.Minute)
 	for name, c := range map[string]struct {
-		named     []string
+		seen      int
 		meanwhile Claim
 	}{
-		"the old Vault returns":    {nil, signature(old, Serving)},
-		"another restore finishes": {[]string{old}, signature("vault@0000000c", Superseding)},
-		"the operator goes back":   {[]string{old}, takeOver},
+		"a clone starts":                          {2, signature(third, Serving)},
+		"another restore finishes":                {2, signature(third, Superseding)},
+		"the operator goes back":                  {2, signature(old, Superseding)},
+		"the operator goes back after the outage": {0, takeOver},
 	} {
 		g := NewWithT(t)
 		ring, _, _ := newRing(t)
-		g.Expect(ring.Sign(t.Context(), Claim{Holder: "vault-0." + old, Phase: Stored, Event: Serving})).Error().To(Succeed())
+		g.Expect(ring.Sign(t.Context(), historyOf()[0].Claim)).Error().To(Succeed())
 		g.Expect(ring.Put(t.Context(), ring.ClaimID(), []byte("mistyped"))).To(Succeed())
-		user := User{Ring: ring, Holder: "vault-0." + restored}
-		request := Request{At: time.Now().Add(-time.Hour), Restore: true, Named: c.named}
-		g.Expect(user.Clear(t.Context(), &request)).To(Succeed(), name)
 		g.Expect(ring.Sign(t.Context(), c.meanwhile)).Error().To(Succeed())
-		_, err := user.Supersede(t.Context(), request)
+		request := Request{At: time.Now().Add(-time.Hour), Restore: true, Named: []string{old}, Seen: c.seen}
+		_, err := User{Ring: ring, Holder: "vault-0." + restored}.Supersede(t.Context(), request)
 		g.Expect(err).To(MatchError(ErrRefused), name)
 	}
+}
+
+// Two restores can read the claim before either signs it.
+func TestASignatureStopsOnlyTheNamedVaults(t *testing.T) {
+	g, first, second := NewWithT(t), signature(restored, Superseding), signature(third, Superseding)
+	first.Supersedes, second.Supersedes = []string{old}, []string{old}
+	history, user := historyOf(first, second), User{Holder: first.Holder}
+	g.Expect(user.Standing(history)).To(BeZero())
+	g.Expect(user.Rivals(history)).To(ConsistOf(third))
+}
+
+func TestGapsEndWithATakeOver(t *testing.T) {
+	g, accepted := NewWithT(t), signature(old, Superseding)
+	accepted.Gaps = 1
+	g.Expect(historyOf(Claim{}, signature(old, Superseding)).Gaps()).To(ConsistOf("2"))
+	g.Expect(historyOf(Claim{}, accepted).Gaps()).To(BeEmpty())
+	g.Expect(historyOf(Claim{}, accepted, Claim{}).Gaps()).To(ConsistOf("2", "4"))
+}
+
+// It would otherwise store and delete snapshots in the original's series.
+func TestAGapMakesNoVaultTheOriginal(t *testing.T) {
+	history := historyOf(signature(restored, Superseding))
+	history[0].Claim = Claim{}
+	NewWithT(t).Expect(history.SeriesSuffix(restored)).NotTo(BeEmpty())
 }
 
 func TestAChainOfRestoresIsReversed(t *testing.T) {
 	g, now := NewWithT(t), time.Now()
 	history := History{{Holder: "vault-0." + old, Phase: Stored}}
-	const third = "vault@0000000c"
 	for _, deployment := range []string{restored, third, old} {
 		history = append(history, Signature{Claim: signature(deployment, Superseding)})
 	}
@@ -146,22 +204,4 @@ func TestAChainOfRestoresIsReversed(t *testing.T) {
 	history[3].FromSnapshot, history[3].At = true, now
 	g.Expect(history.Outdated(old, now.Add(-time.Hour))).To(BeTrue())
 	g.Expect(history.Outdated(old, now)).To(BeFalse())
-}
-
-// answering is a key store whose claim a running Vault reads after every change.
-type answering struct {
-	Store
-	running User
-}
-
-func (a answering) Add(ctx context.Context, id string, payload []byte) (string, error) {
-	version, err := a.Store.Add(ctx, id, payload)
-	if err != nil {
-		return "", err
-	}
-	history, err := a.running.Read(ctx, nil)
-	if err != nil {
-		return "", err
-	}
-	return version, a.running.Announce(ctx, history)
 }

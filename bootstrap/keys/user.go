@@ -18,6 +18,12 @@ type User struct {
 	// Served is the deployment under whose name the data last served, if that is known. The data stays superseded with
 	// it, also after a change of the cluster's CA.
 	Served string
+	// Renamed means that this pod has run under the name Served, so that it is no clone.
+	Renamed bool
+	// Noted is the supersession that this data last read. It holds even if the claim has lost it.
+	Noted Supersession
+	// TakingOver means that an operator has named the Vaults that this one replaces, which the claim does not show yet.
+	TakingOver bool
 }
 
 // ErrReadOnly means that a Vault must not change the key store or the snapshots.
@@ -63,21 +69,42 @@ func (u User) governs(h History) bool { return u.deployment() != "" && h.Initial
 
 // Standing evaluates a history, which is empty if the claim is unreadable.
 func (u User) Standing(h History) Standing {
-	own, _ := h.members(u.deployment())
-	served, _ := h.members(u.Served)
-	switch {
+	r := h.roster()
+	switch by := u.Supersession(h).By; {
 	case u.Copy && !h.Initialized(u.deployment()):
 		return Standing{ReadOnly: "it is a copy"}
-	case !u.governs(h):
-		return Standing{}
-	case own.supersededBy != "" && !own.removed:
-		return Superseded(own.supersededBy)
-	case !own.mayServe() && served.supersededBy != "":
-		return Superseded(served.supersededBy)
-	case own.retired:
+	case by != "":
+		return Superseded(by)
+	case u.governs(h) && r.get(u.deployment()).retired && !u.returned(r):
 		return Standing{ReadOnly: "secret " + u.Ring.ClaimID() + " lists it as retired (`bootstrap take-over` reverses that)"}
 	}
 	return Standing{}
+}
+
+// Supersession returns the signature because of which the user's data must not serve, if any.
+func (u User) Supersession(h History) Supersession {
+	r := h.roster()
+	own, served := r.get(u.deployment()), r.get(u.Served)
+	switch {
+	case u.TakingOver:
+		return Supersession{}
+	case !u.governs(h), u.returned(r):
+	case own.stopped.By != "" && !own.removed:
+		return own.stopped
+	case !own.mayServe() && served.stopped.By != "":
+		return served.stopped
+	}
+	if max(own.since, served.since) >= u.Noted.Version {
+		return Supersession{}
+	}
+	return u.Noted
+}
+
+// returned reports whether the data may serve under its last name, and its present one is one of its earlier names.
+// That follows the reversal of a change of the cluster's CA.
+func (u User) returned(r roster) bool {
+	served := r.get(u.Served)
+	return served.mayServe() && (u.Renamed || served.descendsFrom(r.get(u.deployment())))
 }
 
 // Listed reports whether the claim lists the user. It does not after a change of the cluster's CA.
@@ -86,10 +113,13 @@ func (u User) Listed(h History) bool {
 	return own.Found()
 }
 
-// HasRival reports whether both the user and another deployment may serve.
-func (u User) HasRival(h History) bool {
-	own, others := h.members(u.deployment())
-	return own.mayServe() && slices.ContainsFunc(others, member.mayServe)
+// Rivals returns the other deployments that may serve.
+func (u User) Rivals(h History) []string {
+	if !u.governs(h) {
+		return nil
+	}
+	rivals := h.roster().rivals(u.deployment())
+	return slices.DeleteFunc(rivals, func(m member) bool { return u.Renamed && m.is(u.Served) }).names()
 }
 
 // MayWrite returns nil if the Vault may change the key store and the snapshots now. An unreadable claim is an error.
@@ -102,27 +132,27 @@ func (u User) MayWrite(ctx context.Context) error {
 }
 
 // Announce signs as Serving for a Vault with data, unless it has signed since another deployment last asked. That also
-// lists a Vault whose cluster has a new CA, so that the removal of another deployment keeps the keys.
+// lists a Vault with a new name, so that the removal of another deployment keeps the keys.
 func (u User) Announce(ctx context.Context, h History) error {
-	due := u.governs(h) && u.Standing(h).MayWrite()
-	if !due || h.Initial().Phase != Stored && h.Initialized(u.deployment()) {
+	if !u.governs(h) || !u.Standing(h).MayWrite() || h.Initial().Phase != Stored && h.Initialized(u.deployment()) {
 		return nil
 	}
-	for _, s := range h {
-		if s.Deployment() != u.deployment() {
-			due = due || s.Event == Asking
-		} else if s.Event == Serving || s.Event == Superseding {
-			due = false
-		}
+	claim, own := Claim{Event: Serving, Restored: true}, h.roster().get(u.deployment())
+	if u.Unrecorded(h) {
+		claim.Formerly, claim.Renamed = u.Served, u.Renamed
 	}
-	if !due {
+	asked := slices.ContainsFunc(h, func(s Signature) bool {
+		return s.Event == Asking && s.number() > own.heard && !own.is(s.Deployment())
+	})
+	if own.watches && !asked && claim.Formerly == "" {
 		return nil
 	}
-	return u.sign(ctx, Claim{Event: Serving, Restored: true})
+	return u.sign(ctx, claim)
 }
 
+// sign always adds a version, because a repeated question or answer is a new one.
 func (u User) sign(ctx context.Context, c Claim) error {
 	c.Holder, c.Phase, c.At = u.Holder, Stored, cmp.Or(c.At, time.Now())
-	_, err := u.Ring.Sign(ctx, c)
+	_, err := u.Ring.signWith(ctx, c, u.Ring.write)
 	return err
 }

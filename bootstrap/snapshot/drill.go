@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -57,27 +56,6 @@ func (d Drill) Write(ctx context.Context, store objectstore.Store) error {
 		return fmt.Errorf("encoding the restore drill result: %w", err)
 	}
 	return store.Put(ctx, drillName(cluster), strings.NewReader(string(raw)))
-}
-
-// Newest returns the newest snapshot of each cluster in the store, newest first.
-func Newest(ctx context.Context, store objectstore.Store) ([]Found, error) {
-	all, err := list(ctx, store, "")
-	if err != nil {
-		return nil, err
-	}
-	var out []Found
-	seen := map[string]bool{}
-	for _, a := range slices.Backward(all) {
-		_, cluster, _ := taken(a.Name)
-		if !seen[cluster] {
-			out = append(out, Found{Name: a.Name, Cluster: cluster, At: a.at, Size: a.Size})
-		}
-		seen[cluster] = true
-	}
-	if len(out) == 0 {
-		return nil, fmt.Errorf("finding the newest snapshot in %s: %w", store.URL(""), ErrNone)
-	}
-	return out, nil
 }
 
 // Named describes a snapshot by its name, without its size. Cluster and At are empty unless [Name] produced the name.

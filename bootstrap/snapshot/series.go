@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
@@ -22,21 +21,13 @@ func Series(cluster, deployment string, history keys.History) string {
 	return short(cluster) + history.SeriesSuffix(deployment)
 }
 
-// Current removes the snapshots of data that was replaced, unless their Vault has no other ones.
-func Current(all []Found, history keys.History) []Found {
-	outdated := func(one Found) bool { return history.Outdated(history.Author(one.Cluster), one.At) }
-	return slices.DeleteFunc(slices.Clone(all), func(one Found) bool {
-		return outdated(one) && slices.ContainsFunc(all, func(other Found) bool {
-			return SameVault(one.Cluster, other.Cluster) && !outdated(other)
-		})
-	})
-}
-
 // SameVault reports whether two series have the same cluster ID.
-func SameVault(a, b string) bool {
-	a, _, _ = strings.Cut(short(a), ".")
-	b, _, _ = strings.Cut(short(b), ".")
-	return a == b
+func SameVault(a, b string) bool { return vaultOf(a) == vaultOf(b) }
+
+// vaultOf returns the part of a series that is from the cluster ID.
+func vaultOf(series string) string {
+	cluster, _, _ := strings.Cut(short(series), ".")
+	return cluster
 }
 
 // InSeries returns a Source whose Cluster is the series of a deployment, if the deployment is known.

@@ -2,12 +2,10 @@ package snapshot
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
@@ -37,26 +35,5 @@ func TestDeleteSeriesKeepsOtherSeries(t *testing.T) {
 	testutil.Must(t, err)
 	if len(left) != 2 {
 		t.Errorf("%v are left, want the restored Vault's and the other Vault's", left)
-	}
-}
-
-func TestOutdatedDeploymentsAreNotCurrent(t *testing.T) {
-	const old, restored = "vault-0.vault@0000000a", "vault-0.vault@0000000b"
-	for name, later := range map[string][]keys.Claim{
-		"superseded": {{Holder: restored, Phase: keys.Stored, Restored: true, Event: keys.Superseding}},
-		"retired":    {{Holder: restored, Phase: keys.Stored, Restored: true}, {Holder: old, Phase: keys.Stored, Retired: true}},
-	} {
-		history := keys.History{{Holder: old, Phase: keys.Stored}}
-		for _, claim := range later {
-			history = append(history, keys.Signature{Claim: claim})
-		}
-		outdated := []Found{{Cluster: "8d2c085e"}, {Cluster: Series("8d2c085e", keys.DeploymentOf(old), nil)}}
-		if got := Current(outdated, history); !slices.Equal(got, outdated) {
-			t.Errorf("%s: before the restored Vault's first snapshot, the candidates are %v", name, got)
-		}
-		current := Found{Cluster: Series("8d2c085e", keys.DeploymentOf(restored), history)}
-		if got := Current(append(outdated, current), history); !slices.Equal(got, []Found{current}) {
-			t.Errorf("%s: the candidates are %v, want only the restored Vault's", name, got)
-		}
 	}
 }

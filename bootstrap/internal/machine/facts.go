@@ -50,6 +50,7 @@ const (
 	Start     Step = "start Vault" // with auto-unseal
 	Stop      Step = "stop Vault"  // with auto-unseal
 	StopOld   Step = "stop the superseded Vault"
+	Ask       Step = "ask the earlier deployment"
 	LoadKeys  Step = "load saved keys" // with auto-unseal
 )
 
@@ -112,10 +113,13 @@ type Facts struct {
 	Tokens    bool      // there is no claim, but a secret for the sidecar's tokens has a value
 	LiveKeys  int       // enabled keys, including the root token
 
-	// Standing is what the claim allowed when it was last read. Refusal is why this Vault could not supersede another.
+	// Standing is what the claim allowed when it was last read.
 	Standing keys.Standing
-	Refusal  string
-	Copy     bool // the deployment holds a copy of another Vault's data
+	// Predecessor is the deployment under whose name the data last served, while that keeps Vault sealed. Cloned means
+	// that it has answered.
+	Predecessor string
+	Cloned      bool
+	Copy        bool // the deployment holds a copy of another Vault's data
 
 	// Read from the markers in Vault's data volume (package storage).
 	Markers    bool            // a marker directory is configured

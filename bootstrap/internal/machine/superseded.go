@@ -15,11 +15,21 @@ var supersededRows = []Row{
 		return "the Vault " + by + " has superseded this one, which has outdated data and stays sealed. If that was a " +
 			"mistake, return to this data with: " + bootstrapCommand(f) + " take-over --supersede " + by
 	}},
+	{Name: "cloned", State: Blocked, Step: Ask, Pace: Slow, When: func(f Facts) bool { return f.asks() && f.Cloned },
+		Why: func(f Facts) string {
+			return "this data last served as the Vault " + f.Predecessor + ", which is still running, so this Vault stays " +
+				"sealed. If it is a clone, remove it with `vaultproof remove --data`. To stop " + f.Predecessor +
+				" and serve this data instead, run: " + bootstrapCommand(f) + " take-over --supersede " + f.Predecessor
+		}},
+	{Name: "renamed", State: Waiting, Step: Ask, Pace: Slow, When: Facts.asks, Why: func(f Facts) string {
+		return "this data last served as the Vault " + f.Predecessor + ", so its volume was cloned or the cluster's CA " +
+			"has changed; Vault is unsealed shortly unless that Vault answers"
+	}},
 }
 
-func contested(f Facts) string {
-	return "this Vault serves, but two Vaults may be serving from the same data. " +
-		"Resolve that with `" + bootstrapCommand(f) + " take-over`: " + f.Refusal
+// asks reports whether only the earlier deployment of the data keeps Vault sealed.
+func (f Facts) asks() bool {
+	return f.Predecessor != "" && !f.Held && !f.Restoring && f.Fresh == "" && (f.AwaitsStart || f.Answers && f.Initialised && f.Sealed)
 }
 
 // bootstrapCommand returns the start of a command that runs in this pod's sidecar.

@@ -28,8 +28,6 @@ var openRows = []Row{
 		Why: fixedText("Vault is unsealed; checking whether it is active")},
 	{Name: "open-quorum-lost", State: Blocked, Pace: Watch,
 		When: func(f Facts) bool { return f.Role == Standby && f.LostPeers != "" }, Why: quorumLost},
-	{Name: "open-contested", State: Blocked, Pace: Watch, Why: contested,
-		When: func(f Facts) bool { return f.Refusal != "" && (f.Role == Standby || f.Provisioned && !f.RenewDue) }},
 	{Name: "open-standby", State: Serving, Pace: Watch, When: func(f Facts) bool { return f.Role == Standby },
 		Why: fixedText("Vault is unsealed and is a standby")},
 	{Name: "open-rotating", State: Serving, Pace: Watch, When: func(f Facts) bool { return f.Rotating },

@@ -11,7 +11,6 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // staged is a downloaded snapshot with its unseal keys. Downloading first keeps the time short in which Vault is
@@ -31,25 +30,6 @@ func (s *staged) close() {
 		s.manualKeys.Wipe()
 	}
 	_ = os.Remove(s.path)
-}
-
-// fetch downloads the first candidate snapshot that is valid and matches the unseal keys.
-func (r *restore) fetch(ctx context.Context) (*staged, error) {
-	var errs []error
-	for _, name := range r.names {
-		s, err := r.fetchOne(ctx, name)
-		if err == nil {
-			return s, nil
-		}
-		errs = append(errs, err)
-		if errors.Is(err, custody.ErrUnavailable) || !errors.Is(err, ErrForeign) && !errors.Is(err, snapshot.ErrBad) {
-			break
-		}
-		if len(r.names) > 1 {
-			r.log.Warn("skipping the newest snapshot of one of the Vault clusters that use this location", "snapshot", r.store.URL(name), "reason", err.Error())
-		}
-	}
-	return nil, errors.Join(errs...)
 }
 
 func (r *restore) fetchOne(ctx context.Context, name string) (*staged, error) {

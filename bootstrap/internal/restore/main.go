@@ -4,19 +4,18 @@
 //
 //  1. Lock the storage against the sidecar, and verify that no pod has data. An unresponsive pod might.
 //  2. Download the snapshot to the volume, verify it, and match it against the unseal keys. Nothing has changed yet.
-//  3. Refuse if another Vault with these keys is running (package takeover).
+//  3. Refuse another version of Vault, or if another Vault with these keys may serve and is not named (package takeover).
 //  4. Mark the storage for a restore, and initialize Vault with temporary in-memory keys. Their number matches the
 //     snapshot's, because Vault caches it until it restarts.
 //  5. Load the snapshot. Vault lacks its keys and seals itself.
 //  6. Record that in the marker, unseal Vault with the keys in the key store, and remove the marker.
-//  7. Supersede the other Vaults. If that fails, the sidecar does so later.
+//  7. Supersede the named Vaults. If that fails, the sidecar does so later.
 //
-// The new Raft configuration contains only ordinal 0. The other pods are empty and join automatically. A pod that tried
-// to join before step 6 would not retry for a minute or more, so it is restarted.
+// The new Raft configuration contains only ordinal 0. The other pods are empty and join automatically.
 //
 // With auto-unseal, the Cloud KMS key takes the place of the unseal keys. Vault does not seal itself in step 5, so the
 // marker of step 6 is written before it, and the sidecar keeps any snapshot that was loaded. The sidecar
-// restarts Vault instead of unsealing it.
+// restarts Vault instead of unsealing it, and this process restarts any pod that joined the temporary Vault.
 //
 // The restore survives the end of the connection that started it (see Log).
 //
@@ -43,11 +42,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
-	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 )
-
-// latest selects the newest snapshot that matches the unseal keys.
-const latest = "latest"
 
 // stdin is the location of the snapshot in a migration.
 const stdin = "-"
@@ -61,7 +56,7 @@ type config struct {
 	storageDir, kubeToken string
 	shares, threshold     int
 	peerWait, timeout     time.Duration
-	discard               bool
+	discard, upgrade      bool
 }
 
 // Main restores one snapshot. It accepts the sidecar's flags and variables that locate Vault, the key store and the
@@ -76,14 +71,8 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	if err != nil {
 		return err
 	}
-	return c.run(ctx, env, log, func(ctx context.Context, r *restore) (err error) {
-		r.store, r.names = store, []string{name}
-		if name == latest {
-			r.names, err = r.newest(ctx)
-		}
-		if err != nil {
-			return err
-		}
+	return c.run(ctx, env, log, func(ctx context.Context, r *restore) error {
+		r.store, r.name, r.byURL, r.upgrade = store, name, place != c.place, c.upgrade
 		return r.run(ctx)
 	})
 }
@@ -133,22 +122,6 @@ func (c config) run(ctx context.Context, env func(string) (string, bool), log *s
 	return do(ctx, r)
 }
 
-// newest returns the name of each deployment's newest snapshot, newest first, without the outdated ones.
-func (r *restore) newest(ctx context.Context) (names []string, err error) {
-	found, err := snapshot.Newest(ctx, r.store)
-	if len(found) > 1 {
-		history, err := r.ring.ReadHistory(ctx)
-		if err != nil {
-			r.log.Warn("cannot exclude the snapshots of superseded Vaults", "error", err.Error())
-		}
-		found = snapshot.Current(found, history)
-	}
-	for _, one := range found {
-		names = append(names, one.Name)
-	}
-	return names, err
-}
-
 func parse(args []string, env func(string) (string, bool)) (config, error) {
 	var c config
 	fs := flag.NewFlagSet("bootstrap restore", flag.ContinueOnError)
@@ -160,8 +133,9 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.StringVar(&c.peers, "peers", "", "comma-separated HTTPS addresses of all Vault pods, by host name; nothing is restored if any of them has data")
 	fs.StringVar(&c.gone, "gone-pods", "", "comma-separated names of pods whose data is permanently lost; nothing is restored if any other pod does not respond")
 	fs.BoolVar(&c.discard, "discard", false, "discard data that an earlier restore loaded and the sidecar has not unsealed yet, so that a different snapshot can be restored")
+	fs.BoolVar(&c.upgrade, "upgrade", false, "restore another deployment's snapshot although it is from an earlier version of Vault than this pod runs")
 	fs.StringVar(&c.storageDir, "storage-dir", "", "the sidecar's directory on Vault's data volume; needs space for the snapshot plus twice its unpacked size")
-	fs.StringVar(&c.kubeToken, "kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token, in the same directory as ca.crt and namespace; without it, the other pods can take longer to join")
+	fs.StringVar(&c.kubeToken, "kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token, in the same directory as ca.crt and namespace; it identifies this deployment")
 	fs.IntVar(&c.shares, "shares", 5, "number of unseal keys in the key store")
 	fs.IntVar(&c.threshold, "threshold", 3, "number of unseal keys required to unseal Vault, if the snapshot does not specify it")
 	fs.DurationVar(&c.peerWait, "peer-wait", peerWait, "how long to wait for each of the other pods to respond")

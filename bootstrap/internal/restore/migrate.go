@@ -70,7 +70,6 @@ func (r *restore) migrate(ctx context.Context, in io.Reader) error {
 			r.log.Warn("cannot complete the initialization claim; the sidecar retries", "error", err.Error())
 		}
 		r.log.Info("the data is restored, and the key store has its new keys")
-		r.rejoin(ctx, r.joinedEarly(ctx))
 		return nil
 	})
 }

@@ -11,16 +11,18 @@ func (r *restore) useKubernetes(c config, env func(string) (string, bool)) {
 	client, err := kube.New(kube.FromEnv(c.kubeToken, env))
 	r.user = c.User(r.ring, c.pod, client)
 	if err != nil {
-		r.log.Warn("not using the Kubernetes API: a pod that tries to join too early can take several minutes to join", "reason", err.Error())
+		r.log.Warn("not using the Kubernetes API, so no other Vault is superseded", "reason", err.Error())
 		return
 	}
 	r.restart = client.Restart
 }
 
-// joinedEarly returns the pods that tried to join before the data was restored. Such a pod holds a join challenge that
-// no unseal key can answer. It was empty, so reporting itself as initialized gives it away, as does not responding
-// while it tries the keys.
+// joinedEarly returns the pods that joined the temporary Vault, whose Raft certificate they keep until they restart.
+// That requires auto-unseal. With a Shamir seal, their sidecars submit no keys until those match the active pod.
 func (r *restore) joinedEarly(ctx context.Context) (pods []string) {
+	if r.key == nil {
+		return nil
+	}
 	for _, pod := range r.answered {
 		if st, err := r.peers[pod].SealStatus(ctx); err != nil || st.Initialised {
 			pods = append(pods, pod)
@@ -29,17 +31,17 @@ func (r *restore) joinedEarly(ctx context.Context) (pods []string) {
 	return pods
 }
 
-// rejoin restarts the pods that joinedEarly returned. They have no data.
+// rejoin restarts the pods that joinedEarly returned. The supervisor clears one that has not received any data.
 func (r *restore) rejoin(ctx context.Context, pods []string) {
 	for _, pod := range pods {
-		if r.restart == nil {
-			r.log.Warn("a pod tried to join too early and can take several minutes to retry; delete the pod to speed this up", "pod", pod)
+		err := kube.ErrAbsent
+		if r.restart != nil {
+			err = r.restart(ctx, pod)
+		}
+		if err != nil {
+			r.log.Warn("a pod joined too early and could not be restarted; delete that pod", "pod", pod, "error", err.Error())
 			continue
 		}
-		if err := r.restart(ctx, pod); err != nil {
-			r.log.Warn("a pod tried to join too early and could not be restarted; it can take several minutes to retry", "pod", pod, "error", err.Error())
-			continue
-		}
-		r.log.Info("restarted a pod that tried to join too early; it is empty and joins when it starts", "pod", pod)
+		r.log.Info("restarted a pod that joined too early; it joins again when it starts", "pod", pod)
 	}
 }

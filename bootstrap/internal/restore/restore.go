@@ -15,7 +15,6 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
-	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
@@ -46,12 +45,15 @@ type restore struct {
 	keyStore  *custody.Client // the same as ring's
 	key       *kms.Key        // nil for a Shamir seal
 	user      keys.User
-	named     []string // Vaults to supersede even if they are running
-	threshold int      // used if the snapshot does not specify one
+	named     []string        // Vaults to supersede
+	claim     *takeover.Claim // nil until it is read
+	threshold int             // used if the snapshot does not specify one
 	dir       *storage.Dir
 	store     objectstore.Store
-	names     []string // candidate snapshots
-	discard   bool     // discard data loaded by an earlier restore
+	name      string // of the snapshot, or latest
+	byURL     bool   // the store is not that of --snapshot-url
+	upgrade   bool   // accept an earlier version of Vault
+	discard   bool   // discard data loaded by an earlier restore
 	log       *slog.Logger
 	progress  progress
 	unlock    func()              // ends the lock on the storage
@@ -95,16 +97,24 @@ func (r *restore) whileEmpty(ctx context.Context, do func(context.Context) error
 }
 
 func (r *restore) restoreSnapshot(ctx context.Context) error {
+	err := r.checkEarly(ctx)
+	if err != nil {
+		return err
+	}
 	s, err := r.fetch(ctx)
 	if err != nil {
 		return err
 	}
 	defer s.close()
+	err = r.checkVersion(ctx, s)
+	if err != nil {
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
 	// Check again, because the download may have taken a long time.
 	if err := r.empty(ctx); err != nil {
 		return err
 	}
-	supersede, err := r.beginTakeOver(ctx, s)
+	err = r.beginTakeOver(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -126,32 +136,11 @@ func (r *restore) restoreSnapshot(ctx context.Context) error {
 	r.hit("restore-unsealed")
 	r.log.Info("snapshot restored: Vault is unsealed and active", "snapshot", r.store.URL(s.name), "raftIndex", s.info.Index, "ms", time.Since(begin).Milliseconds())
 	r.rejoin(ctx, early)
-	if supersede { // only now, so that a restore that fails stops no Vault
-		err = takeover.Finish(ctx, r.user, r.dir, r.log)
-	}
+	err = r.finishTakeOver(ctx) // only now, so that a restore that fails stops no Vault
 	if err != nil {
-		return fmt.Errorf("the snapshot is restored, but another Vault can still serve (see /status): %w", err)
+		return err
 	}
 	return r.prove(ctx)
-}
-
-// beginTakeOver reports whether this process can supersede the other Vaults after the restore.
-func (r *restore) beginTakeOver(ctx context.Context, s *staged) (bool, error) {
-	if r.user.Copy {
-		return false, nil
-	}
-	r.progress.now("checking whether another Vault with these keys is running")
-	deferred, err := takeover.Begin(ctx, r.user, r.dir, keys.Request{At: time.Now(), Restore: true, Named: r.named}, r.log)
-	if err != nil {
-		return false, fmt.Errorf("nothing was restored: %w. To restore next to a running Vault, deploy a copy with "+
-			"`vaultproof deploy --for-restore --copy`", err)
-	}
-	series := snapshot.Named(s.name).Cluster
-	if deferred && len(r.named) == 0 && series != "" {
-		r.log.Warn("if this Vault replaces a lost one, stop that one even if it returns first: after the restore, run " +
-			"`bootstrap take-over --supersede " + series + "` in this container")
-	}
-	return !deferred, nil
 }
 
 // mark marks the storage for a restore. It does not read the initialization claim, whose only replica may be in a region

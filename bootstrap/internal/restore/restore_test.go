@@ -95,7 +95,7 @@ func attempt(r *rig, store objectstore.Store, name string) *restore {
 	p := r.pods[0]
 	dir, err := storage.Open(p.markers())
 	must(r.T, err)
-	return &restore{vault: p.own(r.T), peers: p.peers(), peerWait: peerWait, ring: r.Ring, key: r.key, threshold: 3, dir: dir, store: store, names: []string{name},
+	return &restore{vault: p.own(r.T), peers: p.peers(), peerWait: peerWait, ring: r.Ring, key: r.key, threshold: 3, dir: dir, store: store, name: name,
 		log: slog.New(slog.NewJSONHandler(&p.log, nil)), hit: func(string) {},
 		restart: func(ctx context.Context, name string) error {
 			return r.pods[name[len(name)-1]-'0'].Delete(ctx)
@@ -173,9 +173,8 @@ func TestRestore(t *testing.T) {
 		t.Errorf("raft's servers are %v", names)
 	}
 	t.Logf("three voters after %s", time.Since(begin).Round(time.Millisecond))
-	// Without a restart, they would take more than a minute to retry.
-	if n := strings.Count(r.pods[0].log.String(), "restarted a pod"); n < requests {
-		t.Errorf("%d pods were restarted, but %d had tried to join too early", n, requests)
+	if strings.Contains(r.pods[0].log.String(), "restarted a pod") {
+		t.Error("a pod was restarted, which can interrupt its join")
 	}
 	ids := map[string]bool{}
 	for _, p := range r.pods {

@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
+	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/fixtures/realvault"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
@@ -148,14 +149,14 @@ func (p *pod) startSidecar() {
 	}
 	var claim *takeover.Watcher
 	if r.copy.Copy {
-		claim = &takeover.Watcher{User: func() keys.User { return r.copy }, Dir: dir, Log: log}
+		claim = &takeover.Watcher{User: func() keys.User { return r.copy }, Dir: dir, Board: status.NewBoard(p.Name), Log: log}
 	}
 	s := sidecar.New(sidecar.Options{Claim: claim, AutoUnseal: auto, Pod: p.Name, Ordinal: ordinal, Shares: 5, Threshold: 3, Vault: own, Peers: p.peers(), Ring: r.Ring,
 		Markers: dir, Self: p, Log: log,
 		Provisioner: &provision.Provisioner{Vault: own, Ring: r.Ring, Policies: hcl, Period: time.Hour, KeepRoot: true, Pod: p.Name, Log: log,
 			Holder: r.copy.Holder, Copy: r.copy.Copy}})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.T.Context()))
-	p.cancel, p.ended = cancel, make(chan struct{})
+	p.cancel, p.ended, p.turn = cancel, make(chan struct{}), machine.Turn{}
 	go func() {
 		defer close(p.ended)
 		defer s.Close()

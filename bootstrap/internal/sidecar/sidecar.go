@@ -94,6 +94,7 @@ type Sidecar struct {
 	facts      machine.Facts
 	last       vault.Seal // the last seal status
 	manualKeys *vault.Keys
+	claimState takeover.State
 
 	silences   int
 	roleAt     time.Time
@@ -175,7 +176,7 @@ func (s *Sidecar) resume(r Resume) {
 func (s *Sidecar) Resume() Resume {
 	return Resume{Provisioned: s.facts.Provisioned, RenewAt: s.renewAt, RenewIn: s.renewAt.Sub(s.now()), Tokens: s.tokens,
 		Reservation: s.facts.Provision.Text, LastUnseal: s.lastUnseal, Held: s.facts.Held, Hold: s.facts.Hold, Answers: s.facts.Answers,
-		Claim: &takeover.State{Standing: s.facts.Standing, Refusal: s.facts.Refusal}}
+		Claim: new(s.claimState)}
 }
 
 // Holding implements machine.Actor.

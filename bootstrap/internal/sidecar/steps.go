@@ -41,6 +41,8 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 		return s.endVault()
 	case machine.StopOld:
 		return s.stopOld(ctx)
+	case machine.Ask:
+		return s.mayUnseal(ctx)
 	case machine.Inspect:
 		return s.custody(s.inspectIfStale(ctx))
 	case machine.Prove:
@@ -115,14 +117,17 @@ func (s *Sidecar) inspect(ctx context.Context) error {
 	return s.look(ctx)
 }
 
-// peerData returns the name of a peer that has data, if any. It queries all peers concurrently and ignores those that
-// do not respond, as none does before the first start.
-func (s *Sidecar) peerData(ctx context.Context) (pod string) {
+// peerData returns the name of a peer that has data, if any.
+func (s *Sidecar) peerData(ctx context.Context) string { return s.findPeer(ctx, s.counts) }
+
+// findPeer returns the name of a peer whose seal status matches, if any. It queries all peers concurrently and ignores
+// those that do not respond, as none does before the first start.
+func (s *Sidecar) findPeer(ctx context.Context, matches func(vault.Seal) bool) (pod string) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	for name, peer := range s.o.Peers {
 		wg.Go(func() {
-			if st, err := peer.SealStatus(ctx); err == nil && s.counts(st) {
+			if st, err := peer.SealStatus(ctx); err == nil && matches(st) {
 				mu.Lock()
 				defer mu.Unlock()
 				pod = max(pod, name) // deterministic choice

@@ -12,8 +12,9 @@ type Note string
 
 // The notes.
 const (
-	Served   Note = "served"    // the deployment under whose name this data last served
-	TakeOver Note = "take-over" // this Vault has not recorded yet that it replaces another
+	Served     Note = "served"     // the deployment under whose name this data last served
+	Superseded Note = "superseded" // this data has read that another Vault serves in its place
+	TakeOver   Note = "take-over"  // this Vault has not recorded yet that it replaces another
 )
 
 // ReadNote returns nil if the note does not exist.

@@ -17,7 +17,7 @@ import (
 
 // Flag registers the flag that names the Vaults to supersede.
 func Flag(fs *flag.FlagSet, named *string) {
-	fs.StringVar(named, "supersede", "", "comma-separated Vaults with the same keys to stop even if they are running, "+
+	fs.StringVar(named, "supersede", "", "comma-separated Vaults with the same keys that this one replaces, and that must stop, "+
 		"each as NAMESPACE@CLUSTER, or as the last part of its snapshots' names")
 }
 
@@ -51,12 +51,20 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	}
 	defer store.Close()
 	user := c.User(&keys.Ring{Store: store, Prefix: c.Prefix}, c.pod, client)
-	deferred, err := Begin(ctx, user, dir, keys.Request{At: time.Now(), Named: connect.List(c.named)}, log)
-	if err != nil || deferred {
+	request := keys.Request{At: time.Now(), Named: connect.List(c.named)}
+	claim := ReadClaim(ctx, user.Ring, request.Named)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	err = Begin(user, claim, dir, request)
+	if err != nil {
 		return err
 	}
-	err = Finish(ctx, user, dir, log)
-	if err == nil {
+	deferred, err := FinishOrDefer(ctx, user, claim, dir, log)
+	switch {
+	case deferred:
+		log.Warn("until then, only this pod knows of the take-over: run this command in each pod that stays sealed")
+	case err == nil:
 		log.Info("this is the only Vault that may serve from these keys; its sidecars unseal it automatically")
 	}
 	return err

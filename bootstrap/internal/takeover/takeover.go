@@ -1,86 +1,88 @@
 // Package takeover lets only one Vault serve from one set of data.
 //
 // A restore into another deployment, or the command "bootstrap take-over", signs the initialization claim as
-// superseding all others (keys.User.Supersede). Every sidecar watches the claim: it reports its Vault when
-// another deployment asks, and stops a Vault that is superseded. Only a signature that it has read stops a Vault.
+// superseding the Vaults that the operator has named (keys.User.Supersede). Silence never stands in for a name.
+//
+// Every sidecar watches the claim. It stops a Vault that is superseded, answers when data starts under a new name, and
+// warns while another Vault may serve. Only a signature that it has read stops a Vault or keeps one sealed.
 package takeover
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
+	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 )
 
-// pending is the content of the note storage.TakeOver.
-type pending struct {
-	keys.Request
-	// Refusal ends the attempts, so that a later restart of the other Vault is not mistaken for its loss.
-	Refusal string `json:"refusal,omitempty"`
+// Claim is the result of reading the claim for a command.
+type Claim struct {
+	History keys.History
+	Unread  error
 }
 
-func (p pending) save(dir *storage.Dir) error {
-	content, err := json.Marshal(p)
+// ReadClaim retries a failed read. It gives up sooner if the operator has named a Vault, as during a regional outage.
+func ReadClaim(ctx context.Context, ring *keys.Ring, named []string) (c Claim) {
+	wait := keys.WatchInterval
+	if len(named) > 0 {
+		wait /= 4
+	}
+	for deadline := time.Now().Add(wait); ; delay.Sleep(ctx, keys.WatchInterval/10) {
+		c.History, c.Unread = ring.ReadAll(ctx)
+		if c.Unread == nil || ctx.Err() != nil || time.Now().After(deadline) {
+			return c
+		}
+	}
+}
+
+// Begin verifies that a request names every other Vault that may serve, and saves it for Finish. It stops nothing.
+func Begin(user keys.User, claim Claim, dir *storage.Dir, request keys.Request) error {
+	needed, err := user.Check(claim.History, claim.Unread, request)
 	if err != nil {
 		return err
 	}
-	return dir.WriteNote(storage.TakeOver, content)
+	own := keys.DeploymentOf(user.Holder)
+	if request.Restore { // the notes were about other data
+		err = errors.Join(dir.WriteNote(storage.Served, []byte(own)), dir.WriteNote(storage.Superseded, nil))
+	}
+	if err != nil || !needed {
+		return errors.Join(err, dir.WriteNote(storage.TakeOver, nil))
+	}
+	request.Seen = claim.History.Last()
+	return writeNote(dir, storage.TakeOver, pending{Request: request, By: own})
 }
 
-// Begin verifies that a request stops no running Vault by mistake, and saves it for Finish. It stops nothing. If the
-// claim cannot be used, it leaves both to the sidecar, and reports so.
-func Begin(ctx context.Context, user keys.User, dir *storage.Dir, request keys.Request, log *slog.Logger) (deferred bool, err error) {
-	if user.Holder == "" {
-		return false, nil
-	}
-	err = user.Clear(ctx, &request)
-	if errors.Is(err, keys.ErrRefused) || ctx.Err() != nil {
-		return false, cmp.Or(err, ctx.Err())
-	}
-	if err != nil {
-		log.Warn("the initialization claim is unavailable, so another Vault with these keys can still serve; the sidecar "+
-			"supersedes it when the claim is available, unless it is running then and was not named", "error", err.Error())
-	}
-	return err != nil, pending{Request: request}.save(dir)
-}
-
-// Finish fulfills the saved request, once this Vault has its data. After an error other than a refusal, the sidecar
-// calls it again.
+// Finish fulfills the saved request, once this Vault has its data. After an error other than keys.ErrRefused, the
+// sidecar calls it again.
 func Finish(ctx context.Context, user keys.User, dir *storage.Dir, log *slog.Logger) error {
-	p, found, err := load(dir)
-	if !found || p.Refusal != "" {
+	request, found := readRequest(dir, user)
+	if !found {
+		return nil
+	}
+	stopped, err := user.Supersede(ctx, request)
+	if err != nil && !errors.Is(err, keys.ErrRefused) {
 		return err
-	}
-	if p.Cleared == 0 {
-		err = user.Clear(ctx, &p.Request)
-	}
-	var stopped []string
-	if err == nil {
-		stopped, err = user.Supersede(ctx, p.Request)
-	}
-	if errors.Is(err, keys.ErrRefused) {
-		p.Refusal = err.Error()
-		return errors.Join(err, p.save(dir))
-	}
-	if err != nil {
-		return fmt.Errorf("recording that this Vault supersedes the others, which the sidecar retries: %w", err)
 	}
 	for _, deployment := range stopped {
 		log.Warn("superseded another Vault, whose sidecars stop it and log how to reverse that; if it has an earlier "+
 			"release, scale it to zero", "vault", deployment)
 	}
-	return dir.WriteNote(storage.TakeOver, nil)
+	return errors.Join(err, dir.WriteNote(storage.TakeOver, nil))
 }
 
-func load(dir *storage.Dir) (p pending, found bool, err error) {
-	content, err := dir.ReadNote(storage.TakeOver)
-	if content != nil {
-		err = json.Unmarshal(content, &p)
+// FinishOrDefer is Finish for a command, which leaves an unavailable claim to the sidecar. It reports whether it did.
+func FinishOrDefer(ctx context.Context, user keys.User, claim Claim, dir *storage.Dir, log *slog.Logger) (deferred bool, err error) {
+	err = claim.Unread
+	if err == nil {
+		err = Finish(ctx, user, dir, log)
 	}
-	return p, content != nil && err == nil, err
+	if err == nil || errors.Is(err, keys.ErrRefused) {
+		return false, err
+	}
+	log.Warn("the initialization claim is unavailable, so the Vault that this one replaces can still serve; the sidecar "+
+		"supersedes it when the claim is available", "error", err.Error())
+	return true, nil
 }

@@ -7,14 +7,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
-// refreshTimeout is how long an unreadable claim delays an unseal.
-const refreshTimeout = 3 * time.Second
+const (
+	// refreshTimeout is how long an unreadable claim delays an unseal.
+	refreshTimeout = 3 * time.Second
+	// rereadEvery is the number of intervals after which the earlier versions are read again, to find new gaps.
+	rereadEvery = 12
+)
 
 // Vault is the state of the pod's Vault. Both are false while it is initialized or restored.
 type Vault struct{ HasData, Unsealed bool }
@@ -22,8 +25,9 @@ type Vault struct{ HasData, Unsealed bool }
 // State is the result of watching the claim.
 type State struct {
 	keys.Standing
-	// Refusal is why this Vault serves although it could not supersede another one.
-	Refusal string `json:"refusal,omitempty"`
+	Question Question `json:"question,omitzero"`
+	// RanAs is the name that this pod had when it last matched the note storage.Served.
+	RanAs string `json:"ranAs,omitempty"`
 }
 
 // Watcher watches the claim for a sidecar. It is safe for concurrent use.
@@ -34,23 +38,22 @@ type Watcher struct {
 	Board *status.Board
 	Log   *slog.Logger
 
-	mu      sync.Mutex
-	vault   Vault
-	state   State
-	history keys.History // cached only for a Vault with data, because an operator may otherwise replace the claim
-	readAt  time.Time    // start of the read that state reflects
-	served  string       // the note storage.Served
+	unsealed chan struct{} // ends the wait for the next round
+
+	mu       sync.Mutex
+	vault    Vault
+	state    State
+	history  keys.History // cached only for a Vault with data, because an operator may otherwise replace the claim
+	readAt   time.Time    // start of the read that state reflects
+	rereadAt time.Time    // when the cache expires
 }
 
 // Start sets the state that applies until the claim has been read. past is that of the previous process, if any.
 func (w *Watcher) Start(past *State) {
-	w.state = State{Standing: w.User().Standing(nil)}
+	w.unsealed = make(chan struct{}, 1)
+	w.state = State{Standing: withNotes(w.User(), w.Dir).Standing(nil)}
 	if past != nil {
 		w.state = *past
-	}
-	if w.Dir != nil {
-		note, _ := w.Dir.ReadNote(storage.Served) // the claim decides without it
-		w.served = string(note)
 	}
 }
 
@@ -58,17 +61,28 @@ func (w *Watcher) Start(past *State) {
 func (w *Watcher) Observe(vault Vault) State {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if vault.Unsealed && !w.vault.Unsealed {
+		w.state.Question = Question{}
+		select {
+		case w.unsealed <- struct{}{}:
+		default:
+		}
+	}
 	w.vault = vault
 	return w.state
 }
 
 // Refresh reads the claim now. If that fails, the last result remains in effect.
 func (w *Watcher) Refresh(ctx context.Context) keys.Standing {
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
-	defer cancel()
-	_, _, _ = w.read(ctx) // Run logs the error
+	_, _, _ = w.refresh(ctx) // Run logs the error
 	_, state := w.current()
 	return state.Standing
+}
+
+func (w *Watcher) refresh(ctx context.Context) (keys.User, keys.History, error) {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	return w.read(ctx, false)
 }
 
 func (w *Watcher) current() (Vault, State) {
@@ -79,45 +93,85 @@ func (w *Watcher) current() (Vault, State) {
 
 // Run watches the claim until ctx is done.
 func (w *Watcher) Run(ctx context.Context) {
-	failing := false
-	for ; ctx.Err() == nil; delay.Sleep(ctx, keys.WatchInterval) {
+	for failing := false; ctx.Err() == nil; {
 		err := w.round(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
 			w.Log.Warn("cannot read or sign the initialization claim; until that works, this Vault can neither report to a "+
-				"restore that it is running, nor learn that it is superseded", "error", err.Error())
+				"clone that it is running, nor learn that it is superseded", "error", err.Error())
 		}
 		failing = err != nil
+		select {
+		case <-ctx.Done():
+		case <-w.unsealed:
+		case <-time.After(keys.WatchInterval):
+		}
 	}
 }
 
 func (w *Watcher) round(ctx context.Context) error {
-	user, history, err := w.read(ctx)
-	vault, _ := w.current()
+	unfinished := w.finish(ctx)
+	user, history, err := w.read(ctx, true)
+	vault, state := w.current()
 	if !vault.HasData {
 		return nil // an empty Vault reports its own errors
 	}
-	// Only an unsealed Vault proves that the keys are its own.
-	if err == nil && (vault.Unsealed || user.Listed(history)) {
+	w.warn(user, history, err, vault)
+	// Only an unsealed Vault proves that the keys are its own, and a clone that stays sealed needs no listing.
+	known := user.Renamed || user.Listed(history) && len(user.Predecessors(history)) == 0
+	if err == nil && (vault.Unsealed || known) {
 		err = user.Announce(ctx, history)
 	}
-	if err != nil || w.Dir == nil {
-		return err
+	// The earlier name stays on the volume until the claim has it.
+	if vault.Unsealed && state.MayWrite() && (err == nil || user.Served == "") {
+		err = errors.Join(err, w.noteServed(user))
 	}
-	if vault.Unsealed && user.Listed(history) && user.Standing(history).MayWrite() {
-		err = w.noteServed(user)
-	}
-	return errors.Join(err, w.resume(ctx, user))
+	return errors.Join(unfinished, err)
 }
 
-func (w *Watcher) read(ctx context.Context) (keys.User, keys.History, error) {
+// finish completes a request that its command could not.
+func (w *Watcher) finish(ctx context.Context) error {
+	vault, _ := w.current()
+	if !vault.HasData || w.Dir == nil {
+		return nil
+	}
 	user := w.User()
+	request, _ := readRequest(w.Dir, user)
+	if request.Restore && !vault.Unsealed { // the restore may have failed
+		return nil
+	}
+	err := Finish(ctx, user, w.Dir, w.Log)
+	if errors.Is(err, keys.ErrRefused) {
+		w.Log.Warn("cannot complete an earlier restore or take-over; see /status", "error", err.Error())
+		return nil
+	}
+	return err
+}
+
+// read updates the state from the volume and the claim. If reread is set, it does not use an expired cache.
+func (w *Watcher) read(ctx context.Context, reread bool) (keys.User, keys.History, error) {
+	began, user := time.Now(), withNotes(w.User(), w.Dir)
 	w.mu.Lock()
-	began, vault, known := time.Now(), w.vault, w.history
-	user.Served = w.served
+	vault, known := w.vault, w.history
+	if user.Served == keys.DeploymentOf(user.Holder) {
+		w.state.RanAs = user.Served
+	} else {
+		user.Renamed = user.Served != "" && user.Served == w.state.RanAs
+	}
+	if reread && (began.After(w.rereadAt) || len(known.Gaps()) > 0) {
+		known = nil
+	}
 	w.mu.Unlock()
+
 	history, err := user.Read(ctx, known)
+	if err == nil && vault.HasData {
+		w.noteSuperseded(user, history)
+	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if err != nil && user.TakingOver {
+		w.state.Standing = user.Standing(nil)
+	}
 	if err != nil || began.Before(w.readAt) {
 		return user, history, err
 	}
@@ -125,39 +179,39 @@ func (w *Watcher) read(ctx context.Context) (keys.User, keys.History, error) {
 	if vault.HasData {
 		w.history = history
 	}
+	if known == nil {
+		w.rereadAt = began.Add(rereadEvery * keys.WatchInterval)
+	}
 	return user, history, nil
+}
+
+// noteSuperseded keeps the note storage.Superseded up to date. A full volume must not delay the stop of Vault.
+func (w *Watcher) noteSuperseded(user keys.User, history keys.History) {
+	current := user.Supersession(history)
+	if w.Dir == nil || user.Copy || current == user.Noted {
+		return
+	}
+	var err error
+	if current.By == "" {
+		err = w.Dir.WriteNote(storage.Superseded, nil)
+	} else {
+		err = writeNote(w.Dir, storage.Superseded, current)
+	}
+	if err != nil {
+		w.Log.Warn("cannot record on the volume whether this Vault is superseded", "error", err.Error())
+	}
 }
 
 func (w *Watcher) noteServed(user keys.User) error {
 	deployment := keys.DeploymentOf(user.Holder)
-	if deployment == user.Served {
+	if w.Dir == nil || deployment == "" || deployment == user.Served {
 		return nil
 	}
 	err := w.Dir.WriteNote(storage.Served, []byte(deployment))
 	if err == nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.served = deployment
+		w.state.RanAs = deployment
 	}
-	return err
-}
-
-// resume completes a request that its command could not, and reports a refusal for as long as two Vaults may serve.
-func (w *Watcher) resume(ctx context.Context, user keys.User) error {
-	err := Finish(ctx, user, w.Dir, w.Log)
-	if errors.Is(err, keys.ErrRefused) {
-		err = nil
-	}
-	p, _, _ := load(w.Dir) // Finish has returned its error
-	if p.Refusal != "" && err == nil {
-		var history keys.History
-		_, history, err = w.read(ctx)
-		if err == nil && user.Listed(history) && !user.HasRival(history) {
-			p.Refusal, err = "", w.Dir.WriteNote(storage.TakeOver, nil)
-		}
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.state.Refusal = p.Refusal
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -159,12 +160,20 @@ func (s *site) deployWithData(ctx context.Context, t *testing.T) (token string) 
 	return token
 }
 
+var supersedeFlag = regexp.MustCompile(`--supersede [0-9a-f.]+`)
+
 // recoverVault follows the runbook up to its last command, which it returns.
 func (s *site) recoverVault(ctx context.Context, t *testing.T, oldToken string) (certify command) {
 	steps := lostClusterPage.commands(t)
 	restore, tenants, certify := steps[:4], steps[4:len(steps)-1], steps[len(steps)-1]
 	term, started := s.terminal(t), time.Now()
-	term.run(restore...)
+	term.run(restore[0])
+	// The region of the claim is down, so the refusal names the lost Vault by its snapshots.
+	unnamed := s.terminal(t, " --supersede NAME", "").prepare(restore[1].text).Run()
+	name := supersedeFlag.FindString(unnamed.Output())
+	NewWithT(t).Expect(unnamed.ExitCode()).NotTo(BeZero())
+	NewWithT(t).Expect(name).NotTo(BeEmpty(), "the refusal must name the lost Vault")
+	s.terminal(t, "--supersede NAME", name).run(restore[1:]...)
 	ready := time.Since(started)
 
 	s.find(ctx, t)
