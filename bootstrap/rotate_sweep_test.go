@@ -19,6 +19,19 @@ func TestSweepKMS(t *testing.T)            { sweep(t, testprogram.Vault(t), true
 func TestSweepOldVaultShamir(t *testing.T) { sweep(t, testprogram.OldVault(t), false) }
 func TestSweepOldVaultKMS(t *testing.T)    { sweep(t, testprogram.OldVault(t), true) }
 
+func TestSweepTornRekey(t *testing.T)         { sweepTornRekey(t, testprogram.Vault(t)) }
+func TestSweepOldVaultTornRekey(t *testing.T) { sweepTornRekey(t, testprogram.OldVault(t)) }
+
+func sweepTornRekey(t *testing.T, vault string) {
+	t.Parallel()
+	if vault == "" {
+		t.Fatal("set OLD_VAULT_BINARY")
+	}
+	r := newRotationRig(t, 3, vault, false)
+	r.startStandbys()
+	r.tearEachWrite(t)
+}
+
 // sweep kills a rotation and its repeat at each failpoint that a real run passes. All steps share one stack of three
 // pods, so the versions of completed and of interrupted rotations accumulate.
 func sweep(t *testing.T, vault string, kms bool) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -121,29 +122,57 @@ func TestTornRekeyAfterARestart(t *testing.T) {
 	r.Heal()
 	p.wantVersions(1, "vault-unseal-share-3 version 1, vault-unseal-share-4 version 1. Rotate the keys again")
 
+	r.tearEachWrite(t)
+}
+
+// tearEachWrite completes rotations, and undoes some writes of each rekey in the storage of all pods.
+func (r *rotationRig) tearEachWrite(t *testing.T) {
 	writes := []string{barrier.RootKeyPath, barrier.KeyringPath, barrier.RootKeyCopyPath, barrier.SealKeyCopyPath}
-	for done := 1; done < len(writes); done++ {
-		r.write(writes[done])
+	// In the last case, Raft has applied the rest of the rekey after a repair.
+	for i, missing := range [][]string{writes[1:], writes[2:], writes[3:], writes[:1]} {
+		name, active := fmt.Sprint("write-", i), r.active()
+		r.write(name)
 		var before barrier.Entries
-		stop := r.skipTheWait(p)
-		must(t, p.rotate("-vault-addr", r.beforeCommit(p, func(commit func()) {
-			before, _ = vaultdb.Read(p.database()) // undoing nothing fails the test below
+		stop := r.skipTheWait(active)
+		must(t, active.rotate("-vault-addr", r.beforeCommit(active, func(commit func()) {
+			before, _ = vaultdb.Read(active.database()) // empty values fail the test below
 			commit()
 		})))
 		stop()
-		must(t, p.stop())
-		p.Kill()
-		p.undo(before, writes[done:])
-		p.startVault()
-		p.startSidecar()
-		p.await("warned", settle, func(s status.Status) bool {
+		after, err := vaultdb.Read(active.database())
+		must(t, err)
+		if missing[0] == barrier.RootKeyPath {
+			must(t, r.Ring.SaveRootKey(t.Context(), after[barrier.RootKeyPath]))
+		}
+		for _, p := range r.pods {
+			testutil.Eventually(t, "the rekey is replicated", func() bool {
+				entries, _ := vaultdb.Read(p.database())
+				return bytes.Equal(entries[barrier.SealKeyCopyPath], after[barrier.SealKeyCopyPath])
+			})
+		}
+		for _, p := range r.pods {
+			must(t, p.stop())
+			p.Kill()
+			p.undo(before, missing)
+		}
+		for _, p := range r.pods {
+			p.startVault()
+			p.startSidecar()
+		}
+		r.pods[0].await("warned", settle, func(s status.Status) bool {
 			return strings.Contains(s.Warnings[status.RestartNeeded], "The sidecar repairs that")
 		})
-		testutil.Eventually(t, "the sidecar stops Vault", p.Process().Exited)
-		p.restartVault()
-		p.await("provisioned", settle, provisioned)
-		p.wantKeys(status.KeysVerified, "")
-		r.wantWritten(writes[done])
+		stop = r.restartExited()
+		for _, p := range r.pods {
+			p.await("repaired", 3*settle, func(s status.Status) bool {
+				examined := p.container.Control().KeyState()
+				return ready(s) && s.Warnings[status.RestartNeeded] == "" && examined.Rekey != "" && examined.Problem == ""
+			})
+		}
+		stop()
+		r.active().await("provisioned", settle, provisioned)
+		r.active().wantKeys(status.KeysVerified, "")
+		r.wantWritten(name)
 	}
 }
 

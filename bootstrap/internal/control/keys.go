@@ -31,10 +31,18 @@ func (d Dir) KeyEntries(ctx context.Context) (barrier.Entries, error) {
 type KeyState struct {
 	// Term is the newest encryption key that the process is known to have, or 0 if it started without data.
 	Term uint32
-	// Examined identifies the last rekey that needed no repair.
-	Examined string
+	Examination
+}
+
+// Examination is the result of the last search for a torn rekey.
+type Examination struct {
+	Rekey string // identifies the rekey
+	At    time.Time
 	// Repair is for the supervisor to carry out before Vault starts again.
 	Repair *barrier.Repair
+	// Problem describes a torn rekey, with or without a repair. Failed means that the search must be repeated.
+	Problem string
+	Failed  bool
 }
 
 func (d Dir) keyStateFile() string { return filepath.Join(string(d), "keys.json") }

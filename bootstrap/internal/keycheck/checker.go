@@ -119,6 +119,7 @@ func (c *Checker) CanRestart(ctx context.Context) error {
 	return c.opensStorage(ctx)
 }
 
+// opensStorage tests the storage as Vault would find it after a restart.
 func (c *Checker) opensStorage(ctx context.Context) error {
 	if c.KMS != nil {
 		err := c.KMS.Check(ctx)
@@ -131,6 +132,10 @@ func (c *Checker) opensStorage(ctx context.Context) error {
 	entries := c.entries.Load()
 	if entries == nil {
 		return err
+	}
+	repair := c.Control.KeyState().Repair
+	if repair != nil && repair.AppliesTo(*entries) {
+		return c.Opens(ctx, repair.After())
 	}
 	return c.Opens(ctx, *entries)
 }

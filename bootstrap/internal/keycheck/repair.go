@@ -32,19 +32,15 @@ const (
 // defect is a reason to restart this pod's Vault. The zero value means that there is none.
 type defect struct {
 	why string
-	// repair is nil if the restart is sufficient.
-	repair *barrier.Repair
-	// blocked means that a restart would not help.
-	blocked bool
+	// torn means that the restart repairs the storage, and blocked that it would not help.
+	torn, blocked bool
 }
 
 // diagnosis is the state of the search for defects.
 type diagnosis struct {
-	rekey      string // see rekeyID
-	term       uint32
-	changedAt  time.Time // of either
-	examinedAt time.Time
-	torn       defect
+	rekey     string // see rekeyID
+	term      uint32
+	changedAt time.Time // of either
 	// upgradeSince is when the upgrade key that Vault needs next was first seen.
 	upgradeSince time.Time
 	// leaderlessSince is set while this pod has a defect, and no pod is active.
@@ -89,7 +85,12 @@ func (c *Checker) watch(ctx context.Context, now time.Time) {
 	missed := c.missedKey(*f, entries, &state, now)
 	found := cmp.Or(c.tornRekey(ctx, *f, entries, &state, now), missed)
 	if state != before {
-		_ = c.Control.SetKeyState(state) // the next call repeats the work
+		err = c.Control.SetKeyState(state)
+	}
+	if err != nil {
+		found.blocked = true
+		c.pausedUntil = now.Add(reexamineInterval)
+		c.Log.Warn("cannot record the state of Vault's keys", "error", err.Error())
 	}
 	if c.stale && f.Role == machine.Active {
 		c.requested.Store(true)
@@ -129,31 +130,42 @@ func (c *Checker) missedKey(f machine.Facts, entries barrier.Entries, state *con
 // replaced in one write.
 func (c *Checker) tornRekey(ctx context.Context, f machine.Facts, entries barrier.Entries, state *control.KeyState,
 	now time.Time) defect {
-	failing := f.BadShares.Is() || c.Board.Keys().Result == status.KeysInvalid
+	last, failing := state.Examination, f.BadShares.Is() || c.Board.Keys().Result == status.KeysInvalid
 	switch {
-	case c.KMS != nil, state.Examined == c.rekey && !failing:
-		return defect{}
-	case f.Sealed && !failing && c.torn.why == "": // the keys are about to be tried, or cannot be read
-		return defect{}
-	case now.Sub(c.examinedAt) < reexamineInterval && (c.torn.repair == nil || c.torn.repair.AppliesTo(entries)):
-		return c.torn
+	case c.KMS != nil:
+	case f.Sealed && !failing: // the keys are about to be tried, or cannot be read
+	case last.Rekey != c.rekey,
+		last.Repair != nil && !last.Repair.AppliesTo(entries),
+		last.Repair == nil && (failing || last.Failed) && now.Sub(last.At).Abs() >= reexamineInterval:
+		state.Examination = c.examine(ctx, entries)
 	}
-	c.examinedAt = now
+	return defect{why: state.Problem, torn: state.Repair != nil, blocked: state.Problem != "" && state.Repair == nil}
+}
+
+func (c *Checker) examine(ctx context.Context, entries barrier.Entries) control.Examination {
 	c.busy.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	result := control.Examination{Rekey: c.rekey, At: time.Now()}
 	repair, err := c.findRepair(ctx, entries)
-	switch {
-	case repair != nil:
-		c.torn, state.Examined = defect{why: c.tornError().Error(), repair: repair}, ""
-	case errors.Is(err, barrier.ErrTorn):
-		c.torn, state.Examined = defect{why: err.Error(), blocked: true}, ""
-	case err == nil, errors.Is(err, barrier.ErrWrongKey), errors.Is(err, barrier.ErrFormat):
-		c.torn, state.Examined = defect{}, c.rekey
-	default:
-		c.torn = defect{}
+	// The rest of the rekey may be in Raft's log, which Vault applies only once it is unsealed. The keyring then needs the
+	// root key that this repair replaces.
+	replaced := entries[barrier.RootKeyPath]
+	if repair != nil && !bytes.Equal(replaced, repair.RootKey) {
+		err = c.Ring.SaveRootKey(ctx, replaced)
+		if err != nil {
+			err = fmt.Errorf("%w, and the sidecar repairs that once it can write to the key store: %w", barrier.ErrTorn, err)
+		}
 	}
-	return c.torn
+	switch {
+	case errors.Is(err, barrier.ErrTorn):
+		result.Problem, result.Failed = err.Error(), true
+	case repair != nil:
+		result.Problem, result.Repair = c.tornError().Error(), repair
+	case err != nil:
+		result.Failed = !errors.Is(err, barrier.ErrWrongKey) && !errors.Is(err, barrier.ErrFormat)
+	}
+	return result
 }
 
 // findRepair returns nil and no error for consistent entries.
@@ -184,20 +196,4 @@ func (v Verifier) findRepair(ctx context.Context, entries barrier.Entries) (*bar
 		v.Ring.Share(0), v.Ring.Shares-1, v.Ring.ProofID()))
 	return nil, fmt.Errorf("%w, and the sidecar cannot read the previous keys, which the repair requires: %w",
 		barrier.ErrTorn, cause)
-}
-
-// requestRepair makes the supervisor carry out a repair when Vault starts next.
-func (c *Checker) requestRepair(ctx context.Context, repair *barrier.Repair) error {
-	// The rest of the rekey may be in Raft's log, which Vault applies only once it is unsealed. The keyring then needs the
-	// root key that this repair replaces.
-	replaced := repair.Before[barrier.RootKeyPath]
-	if !bytes.Equal(replaced, repair.RootKey) {
-		err := c.Ring.SaveRootKey(ctx, replaced)
-		if err != nil {
-			return err
-		}
-	}
-	state := c.Control.KeyState()
-	state.Repair = repair
-	return c.Control.SetKeyState(state)
 }

@@ -43,12 +43,9 @@ func (c *Checker) restartInTurn(ctx context.Context, f machine.Facts, found defe
 		c.Log.Warn("Vault steps down before its restart", "why", found.why)
 		return c.stepDown(ctx)
 	}
-	if found.repair != nil {
-		err = c.requestRepair(ctx, found.repair)
-	} else {
-		err = c.opensStorage(ctx)
-	}
+	err = c.opensStorage(ctx)
 	if err != nil {
+		c.pausedUntil = now.Add(reexamineInterval)
 		return err
 	}
 	c.Log.Warn("restarting Vault", "why", found.why)
@@ -68,7 +65,7 @@ func (c *Checker) awaitTurn(ctx context.Context, f machine.Facts, found defect, 
 		c.fitSince = time.Time{}
 		// After some torn rekeys, each pod that is elected seals itself. A restart then interrupts nothing.
 		leaderless := errors.Is(err, errNoLeader) && now.Sub(c.leaderlessSince) >= leaderlessWait
-		return found.repair != nil && leaderless, err
+		return found.torn && leaderless, err
 	}
 	if c.fitSince.IsZero() {
 		c.fitSince = now
