@@ -116,19 +116,14 @@ func (c *Checker) CanRestart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.opensStorage(ctx)
-}
-
-// opensStorage tests the storage as Vault would find it after a restart.
-func (c *Checker) opensStorage(ctx context.Context) error {
 	if c.KMS != nil {
-		err := c.KMS.Check(ctx)
+		err = c.KMS.Check(ctx)
 		if err != nil {
 			return err
 		}
 	}
 	// A container with a stalled disk may not respond, but Vault then does not change its keys either.
-	_, err := delay.Within(ctx, freshTimeout, c.readEntries)
+	_, err = delay.Within(ctx, freshTimeout, c.readEntries)
 	entries := c.entries.Load()
 	if entries == nil {
 		return err

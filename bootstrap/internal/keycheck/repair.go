@@ -45,6 +45,8 @@ type diagnosis struct {
 	upgradeSince time.Time
 	// leaderlessSince is set while this pod has a defect, and no pod is active.
 	leaderlessSince time.Time
+	// testedAt is when a restart was last found to be safe for this pod.
+	testedAt time.Time
 }
 
 // rekeyID changes with the first and the last of a rekey's critical writes, but not when Vault only rewrites its keyring.

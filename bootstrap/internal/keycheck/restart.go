@@ -34,22 +34,22 @@ func (c *Checker) restartInTurn(ctx context.Context, f machine.Facts, found defe
 			return err
 		}
 	}
-	err := c.CheckHold(ctx)
-	if err != nil {
-		return err
+	if now.Sub(c.testedAt) > reexamineInterval {
+		// This can outlast the turn, so only a later call acts on it.
+		err := c.CanRestart(ctx)
+		if err != nil {
+			c.pausedUntil = now.Add(reexamineInterval)
+			return err
+		}
+		c.testedAt = time.Now()
+		return nil
 	}
-	c.pausedUntil = now.Add(restartPause)
+	c.diagnosis, c.pausedUntil = diagnosis{}, now.Add(restartPause)
 	if f.Role == machine.Active && len(c.Peers) > 0 {
 		c.Log.Warn("Vault steps down before its restart", "why", found.why)
 		return c.stepDown(ctx)
 	}
-	err = c.opensStorage(ctx)
-	if err != nil {
-		c.pausedUntil = now.Add(reexamineInterval)
-		return err
-	}
 	c.Log.Warn("restarting Vault", "why", found.why)
-	c.diagnosis = diagnosis{}
 	return c.Control.Restart()
 }
 

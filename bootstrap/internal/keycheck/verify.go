@@ -12,6 +12,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
@@ -41,8 +42,26 @@ func isInvalid(err error) bool {
 
 // Opens returns an error unless a pod with these entries would unseal and become active. It reads no recovery key.
 func (v Verifier) Opens(ctx context.Context, entries barrier.Entries) error {
+	if v.KMS == nil && v.newestOpen(ctx, entries) {
+		return nil
+	}
 	_, err := v.open(ctx, entries)
 	return err
+}
+
+// newestOpen tests the keys that unsealing tries first. Unlike a search, that does not get slower with each rotation.
+func (v Verifier) newestOpen(ctx context.Context, entries barrier.Entries) bool {
+	v.Log.Info(keys.Reading)
+	newest := make(seal.Keys, min(max(entries.Config().Threshold, 0), v.Ring.Shares))
+	defer newest.Wipe()
+	var wg sync.WaitGroup
+	for i := range newest {
+		wg.Go(func() { newest[i], _ = v.Ring.Get(ctx, v.Ring.Share(i)) }) // the search reports a failure
+	}
+	wg.Wait()
+	_, keyring, err := newest.Open(entries)
+	keyring.Wipe()
+	return err == nil
 }
 
 // open also returns the versions of the unseal keys that Vault needs.
