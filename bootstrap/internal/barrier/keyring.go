@@ -14,7 +14,7 @@ import (
 
 // Errors of [Entries.Open].
 var (
-	ErrWrongKey = errors.New("the keys do not decrypt Vault's root key")
+	ErrWrongKey = errors.New("the keys do not match Vault")
 	// ErrTorn means that no pod can start from this storage and become active, whichever keys it gets.
 	ErrTorn   = errors.New("Vault wrote only part of a key rotation")
 	ErrFormat = errors.New("Vault's root key or keyring is missing, or has an unknown format")

@@ -175,7 +175,7 @@ func (v Verifier) search(ctx context.Context, find func(stored seal.Keys) (seal.
 }
 
 func (v Verifier) mismatch(harm string) error {
-	return invalidError{fmt.Errorf("%w: the key store lacks Vault's current keys, so %s. If Vault was rekeyed manually, add "+
+	return invalidError{fmt.Errorf("%w: the key store lacks its current keys, so %s. If Vault was rekeyed manually, add "+
 		"one of its new keys to each of the secrets %s to -%d. Otherwise, enable or restore their versions",
 		barrier.ErrWrongKey, harm, v.Ring.Share(0), v.Ring.Shares-1)}
 }
