@@ -85,9 +85,10 @@ path "sys/policies/acl/tenant-*" {
 path "sys/mounts/tenant-*" {
   capabilities = ["create", "read", "update", "delete"]
 }
-# Terraform's provider reads and tunes an auth method here, from 4.1 on.
+# Terraform's provider reads and tunes an auth method here, from 4.1 on. From Vault
+# 2.2 on, that requires sudo.
 path "sys/mounts/auth/tenant-*" {
-  capabilities = ["read", "update"]
+  capabilities = ["read", "update", "sudo"]
 }
 path "sys/auth/tenant-*" {
   capabilities = ["create", "read", "update", "delete", "sudo"]

@@ -17,7 +17,7 @@ path "sys/quotas/lease-count/+" { capabilities = ["read", "list"] }
 path "sys/audit" { capabilities = ["read", "sudo"] }
 path "sys/namespaces" { capabilities = ["list"] }
 path "sys/mounts" { capabilities = ["read"] }
-path "sys/mounts/auth/token/tune" { capabilities = ["read"] }
+path "sys/mounts/auth/token/tune" { capabilities = ["read", "sudo"] }
 path "sys/plugins/catalog" { capabilities = ["read"] }
 path "sys/plugins/catalog/*" { capabilities = ["read", "sudo"] }
 
