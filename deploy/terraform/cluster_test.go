@@ -1,6 +1,7 @@
 package terraform
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
@@ -24,6 +26,11 @@ var standIns = map[string]string{
 	"gcloud": `case $* in
 *print-access-token) [[ -e $DESK/login ]] ;;
 *"clusters list"*) [[ ! -e $DESK/cluster ]] || cat "$DESK/cluster" ;;
+"secrets versions access "*)
+  [[ ! -e $DESK/claim-error ]] || { cat "$DESK/claim-error" >&2; exit 1; }
+  [[ ! -e $DESK/claim ]] || mapfile -t -O 1 versions <"$DESK/claim"
+  [[ -n ${versions[$4]} ]] || { echo "ERROR: (gcloud.secrets.versions.access) NOT_FOUND: Secret Version not found." >&2; exit 1; }
+  echo "${versions[$4]}" ;;
 *"secrets list"*) [[ ! -e $DESK/claim ]] || echo vault-init-claim ;;
 *)
   echo "gcloud $*" >>"$DESK/calls"
@@ -59,7 +66,7 @@ esac`,
   ;;
 esac`,
 	"vaultproof": `echo "vaultproof $*" >>"$DESK/calls"
-[[ $1 != deploy ]] || echo >"$DESK/claim"
+[[ $1 != deploy ]] || printf '{"holder":"vault-%s.vault@old"}\n' 0 1 >"$DESK/claim"
 [[ $1 != deploy ]] || [[ -s $5 ]]`,
 	"gke-gcloud-auth-plugin": "",
 }
@@ -203,6 +210,34 @@ func TestClusterUpAndDown(t *testing.T) {
 			if s.command == "up" && !s.fails && !strings.Contains(output, "--registry r-docker.pkg.dev/p/vault --profile smoke") {
 				t.Errorf("%s: it does not say how to prove Vault:\n%s", name, output)
 			}
+		}
+	}
+}
+
+func TestDownKeepsWhatARestoredVaultNeeds(t *testing.T) {
+	signed := func(cluster string) string {
+		text, err := json.Marshal(keys.Claim{Holder: keys.Holder("vault-0", "vault", cluster), Phase: keys.Stored})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text) + "\n"
+	}
+	for _, c := range []struct{ file, content, want string }{
+		{"claim", signed("old") + signed("old") + signed("new"), "vault@old vault@new"},
+		{"claim", signed("old") + "damaged\n", "version 2 of vault-init-claim names none"},
+		{"claim-error", "ERROR: PERMISSION_DENIED", "PERMISSION_DENIED"},
+	} {
+		d := newWorkstation(t)
+		d.write("region", "europe-west1")
+		d.write("resources", stateWith(true))
+		d.write("cluster", "RUNNING")
+		d.write(c.file, c.content)
+		output, calls, err := d.cluster("down", "DELETE=my-project")
+		if err == nil || !strings.Contains(output, c.want) {
+			t.Errorf("error %v, want a refusal with %q:\n%s", err, c.want, output)
+		}
+		if !slices.Equal(calls, []string{initial}) {
+			t.Errorf("before the refusal with %q, it called %q", c.want, calls)
 		}
 	}
 }
