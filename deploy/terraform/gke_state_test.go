@@ -114,15 +114,16 @@ run "one_more_key" {
 		t.Fatalf("cannot apply the released module: %+v", runs)
 	}
 	changes := runs["defaults"].changes(t)
-	if len(changes) > 0 {
-		t.Errorf("the defaults plan %q", changes)
+	added := []string{"create google_logging_project_exclusion.claim_polls", "create google_logging_project_exclusion.pod_reads"}
+	if !slices.Equal(changes, added) {
+		t.Errorf("the defaults plan %q, want only %q", changes, added)
 	}
 	// This shows that the test detects a change.
 	changes = runs["one_more_key"].changes(t)
-	want := []string{
+	want := append(added,
 		`create google_secret_manager_secret.custody["vault-unseal-share-5"]`,
 		`create google_secret_manager_secret_iam_member.vault["vault-unseal-share-5"]`,
-	}
+	)
 	if !slices.Equal(changes, want) {
 		t.Errorf("a sixth key plans %q, want %q", changes, want)
 	}

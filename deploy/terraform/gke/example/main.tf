@@ -7,6 +7,7 @@ resource "google_project_service" "needed" {
     "container.googleapis.com",
     "dns.googleapis.com",
     "iam.googleapis.com",
+    "logging.googleapis.com",
     "secretmanager.googleapis.com",
     "storage.googleapis.com",
   ])

@@ -182,6 +182,18 @@ run "custody" {
     condition     = contains([for log in google_project_iam_audit_config.secrets["container.googleapis.com"].audit_log_config : log.log_type], "DATA_READ")
     error_message = "Reads of the cluster's own Secrets are not logged."
   }
+  assert {
+    condition     = endswith(google_logging_project_exclusion.claim_polls.filter, "AccessSecretVersion\" AND protoPayload.resourceName:\"/secrets/vault-init-claim/versions/\"")
+    error_message = "The log excludes more than reads of the claim."
+  }
+  assert {
+    condition     = !anytrue([for id in keys(google_secret_manager_secret.custody) : strcontains(google_logging_project_exclusion.claim_polls.filter, id)])
+    error_message = "Reads of a key or token are excluded from the log."
+  }
+  assert {
+    condition     = endswith(google_logging_project_exclusion.pod_reads.filter, "=\"system:serviceaccount:vault:vault\" AND protoPayload.methodName=(\"io.k8s.core.v1.pods.get\" OR \"io.k8s.core.v1.pods.list\")")
+    error_message = "The log excludes more than the sidecars' reads of pods."
+  }
 }
 
 run "snapshots" {

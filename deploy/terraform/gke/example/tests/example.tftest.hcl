@@ -46,7 +46,7 @@ run "made" {
     error_message = "The GKE service agent cannot use the key, so it cannot create the cluster."
   }
   assert {
-    condition     = length(google_project_service.needed) == 9 && !anytrue([for service in google_project_service.needed : service.disable_on_destroy])
+    condition     = length(google_project_service.needed) == 10 && !anytrue([for service in google_project_service.needed : service.disable_on_destroy])
     error_message = "An API is missing, or a destroy would disable it for other workloads."
   }
 }
