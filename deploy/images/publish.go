@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
-	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
@@ -61,36 +59,29 @@ type Variant struct {
 	Err   error
 }
 
-// Publish builds images for the given architectures and passes them to use, keyed by reference. Images with an upstream
-// registry are built only in mode Build; use gets no entry for one that must be copied from there. If DefaultVaultRef
-// cannot be copied, use gets conda-forge's PortableVaultRef instead, or else the compiled VaultRef. Likewise,
-// TraefikRef replaces DefaultTraefikRef.
+// Publish builds images for the given architectures and passes them to use, keyed by reference. use gets no entry for
+// an image with an upstream registry, which must be copied from there. Only mode Build builds substitutes for those,
+// because they lack security fixes: conda-forge's PortableVaultRef or else the compiled VaultRef for DefaultVaultRef,
+// and TraefikRef for DefaultTraefikRef.
 func (b *Builder) Publish(ctx context.Context, mode Mode, refs, archs []string, use func(made map[string][]Variant) error) error {
 	r, err := b.start(ctx)
 	if err != nil {
 		return err
 	}
 	defer r.unlock()
-	auto := mode == Auto
-	if auto {
-		urls := r.registries()
-		if r.registry == "" {
-			urls = append(slices.Clone(urls), registryURL(PauseRef))
-		}
-		mode = r.probeRegistries(ctx, http.DefaultClient, urls, time.Now())
-	}
+	substitute := mode == Build
 	specs := publishableSpecs(r.root)
-	r.useConda = auto && mode != Pull && slices.Equal(archs, []string{runtime.GOARCH})
+	r.useConda = substitute && slices.Equal(archs, []string{runtime.GOARCH})
 	refs = slices.Clone(refs)
-	if i := slices.Index(refs, DefaultTraefikRef); i >= 0 && mode != Pull {
+	if i := slices.Index(refs, DefaultTraefikRef); i >= 0 && substitute {
 		refs[i] = TraefikRef
 	}
 	if c := r.catalogue(); slices.Contains(refs, TraefikRef) && c.releasedTraefik != nil && r.download(ctx, c.releasedTraefik) == nil {
 		specs[TraefikRef] = c.traefikImage()
 	}
-	if i := slices.Index(refs, DefaultVaultRef); i >= 0 && mode != Pull && child.HostIsLinux() {
+	if i := slices.Index(refs, DefaultVaultRef); i >= 0 && substitute && child.HostIsLinux() {
 		refs[i] = VaultRef
-		if auto && r.canPublishConda(ctx, archs) {
+		if r.canPublishConda(ctx, archs) {
 			refs[i] = PortableVaultRef
 		}
 	}
@@ -98,7 +89,7 @@ func (b *Builder) Publish(ctx context.Context, mode Mode, refs, archs []string, 
 	var wanted []*component
 	shared := map[string]*component{} // by name, so that shared layers are built once
 	for _, p := range append(Publishable(), Published{Ref: PortableVaultRef}) {
-		if !slices.Contains(refs, p.Ref) || !p.Own && mode == Pull {
+		if !slices.Contains(refs, p.Ref) || !p.Own && !substitute {
 			continue
 		}
 		original, can := specs[p.Ref]

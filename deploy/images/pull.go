@@ -33,7 +33,7 @@ var registries = []string{"https://registry-1.docker.io/v2/", "https://ghcr.io/v
 // a machine with a slow network does not wait for the registries every time. A user who cannot build has no
 // alternative to pulling, however slowly the registries respond.
 func (r *run) choose(ctx context.Context) Mode {
-	if child.HostIsLinux() && dockerKey(ctx, NodeRef) != "" {
+	if child.HostIsLinux() && NodeIsBuilt(ctx) {
 		if _, _, err := r.localKubernetes(); err != nil {
 			return r.probeRegistries(ctx, http.DefaultClient, r.registries(), time.Now())
 		}

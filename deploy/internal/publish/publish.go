@@ -42,7 +42,7 @@ type Options struct {
 	// VaultVersion replaces the default Vault, and is pushed regardless of Only. It is always the official image, so
 	// that a failure to copy it is an error, and no local build takes its place.
 	VaultVersion string
-	// Mode Build also builds the images that are available from an upstream registry.
+	// Mode Build pushes substitutes for the third-party images. Any other mode copies them, or fails.
 	Mode images.Mode
 	// Builder builds the images.
 	Builder *images.Builder
@@ -114,7 +114,12 @@ func Push(ctx context.Context, o Options) (Lock, error) {
 			return pushAll(refs, made)
 		})
 	}
-	return lock, errors.Join(append([]error{err}, failed...)...)
+	err = errors.Join(append([]error{err}, failed...)...)
+	if errors.Is(err, errPull) && o.Mode != images.Build {
+		err = fmt.Errorf("%w\nRun the command again, or pass --registry with a mirror. For a test cluster only, "+
+			"--images build pushes substitutes, which lack security fixes", err)
+	}
+	return lock, err
 }
 
 // withFallback replaces the default Vault among refs if the builder made another version instead. That
@@ -131,7 +136,7 @@ func (o Options) withFallback(refs []string, made map[string][]images.Variant) (
 	others := slices.DeleteFunc(slices.Clone(refs), func(ref string) bool {
 		return ref == images.DefaultVaultRef || ref == images.KindVaultRef || ref == fallback
 	})
-	_, err := fmt.Fprintf(o.Out, "Vault %s is not available, so a local build of Vault %s is pushed: deploy it with the lock file as digests, or with --vault-version %[2]s\n",
+	_, err := fmt.Fprintf(o.Out, "--images build replaces Vault %s with a local build of Vault %s: deploy it with the lock file as digests, or with --vault-version %[2]s\n",
 		images.DefaultVault, version)
 	return append([]string{fallback}, others...), err
 }
@@ -144,7 +149,7 @@ func (o Options) withFallbackTraefik(refs []string, made map[string][]images.Var
 	others := slices.DeleteFunc(slices.Clone(refs), func(ref string) bool {
 		return ref == images.DefaultTraefikRef || ref == images.TraefikRef
 	})
-	_, err := fmt.Fprintf(o.Out, "Traefik %s is not available, so a local build without its security fixes is pushed as %s: "+
+	_, err := fmt.Fprintf(o.Out, "--images build replaces Traefik %s with a local build without its security fixes, as %s: "+
 		"deploy it with the lock file as digests\n", images.DefaultTraefik, images.TraefikVersion)
 	return append(others, images.TraefikRef), err
 }

@@ -3,6 +3,7 @@ package publish
 import (
 	"io"
 	"log"
+	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/internal/sbom"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // aRegistry starts a local registry and returns its host.
@@ -152,6 +154,21 @@ func TestCopies(t *testing.T) {
 		if strings.Contains(ref, "vault:") && locked.Digest != digestOf(t, complete) {
 			t.Errorf("%s was copied in full, but its digest is %s, want %s", ref, locked.Digest, digestOf(t, complete))
 		}
+	}
+}
+
+func TestAFailedCopyPushesNoSubstitute(t *testing.T) {
+	limited := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusTooManyRequests)
+	}))
+	defer limited.Close()
+	lock, err := Push(t.Context(), Options{
+		Registry: aRegistry(t), From: strings.TrimPrefix(limited.URL, "http://"), Only: []string{"hashicorp/vault"},
+		Mode: images.Auto, Builder: &images.Builder{Cache: t.TempDir()}, Out: io.Discard,
+	})
+	testutil.WantError(t, "status 429", err, "--images build pushes substitutes")
+	if len(lock.Images) > 0 {
+		t.Errorf("it pushed %v", lock.Images)
 	}
 }
 

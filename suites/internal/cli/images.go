@@ -55,7 +55,8 @@ func (c *Call) pushCommand() *cobra.Command {
 		Use:   "push REGISTRY",
 		Short: "Push the images to your registry and record their digests",
 		Long: `Compile vaultproof's own images, and copy the others with the same names and digests. This uses Docker's
-credentials.
+credentials. An image that cannot be copied is an error. For a test cluster without access to the official registries,
+--images build pushes older substitutes instead, which lack security fixes.
 
 An archive from 'make release' can push vaultproof's images only for its own architecture, and lacks the suites'
 image; use 'make install' for the rest. Each image has a CycloneDX SBOM as an OCI referrer ('oras discover IMAGE
