@@ -107,6 +107,13 @@ func (i Installer) deploy(ctx context.Context, settings Settings, o DeployOption
 			return err
 		}
 	}
+	// An empty Vault takes no snapshot. Neither does a copy, unless a migration has given it keys of its own.
+	if o.restore != nil || !d.Stack.ForRestore && !d.Stack.Copy {
+		err := stack.AwaitSnapshot(ctx, config, client, d.Stack)
+		if err != nil {
+			return err
+		}
+	}
 	_, err = fmt.Fprintln(o.Out, d.Next(ctx, client, i.Cluster.Kubeconfig, i.Cluster.Context))
 	return err
 }

@@ -54,6 +54,10 @@ func complete(objects kube.Objects, opts Options, f facts) (kube.Objects, error)
 	if err := checkSnapshotVolume(objects, opts.Snapshots); err != nil {
 		return nil, err
 	}
+	err := completeDrill(objects, opts.Snapshots)
+	if err != nil {
+		return nil, err
+	}
 	added, err := runtimeObjects(opts, f)
 	if err != nil {
 		return nil, err

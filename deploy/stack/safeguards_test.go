@@ -238,6 +238,7 @@ func TestSnapshotsRequireAVolumeThatOutlastsThePod(t *testing.T) {
 	} {
 		opts := production()
 		opts.Snapshots = location
+		opts.Patches = []Patch{{Text: `{kind: CronJob, metadata: {name: vault-restore-drill}, spec: {suspend: true}}`}}
 		_, err := render(opts, testFacts(t))
 		NewWithT(t).Expect(err == nil).To(Equal(valid), "%s: %v", location, err)
 	}
