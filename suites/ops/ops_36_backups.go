@@ -32,7 +32,7 @@ var ops36 = conformance.Check{
 		"A CronJob counts if it takes a Raft snapshot from an address or pod of this Vault. In Vault's namespace, it also counts if that address cannot be read, or if it copies the data volume or dumps the storage database. " +
 		"Velero completes a Backup even if it skips every volume, so one of the 10 newest must have copied Vault's data. " +
 		"The results of a snapshot agent cannot be read, which is a warning, and so are backups that never leave the cluster. " +
-		"Only the sidecar's snapshots can pass, because it verifies and restores them. A Job can succeed without a snapshot, " +
+		"Only the sidecar's snapshots can pass, because it verifies and restores them, and they fail if the last Job of that restore drill has failed. A Job can succeed without a snapshot, " +
 		"so any other backup that has not failed is reported as not tested: `vaultproof drill` restores it",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
@@ -56,6 +56,9 @@ var _ = conformance.Assert(ops36, conformance.Conformance, func(ctx ginkgo.SpecC
 		status, err := sidecar.Read(ctx, t)
 		search.Unchecked("the sidecar's snapshots", err)
 		search.Sources = backup.Sidecar(status, backup.SnapshotInterval(pods[0].Spec, t.SidecarContainer), now)
+		if len(search.Sources) > 0 {
+			search.Add(vault.Drill(ctx, t.Client))
+		}
 	}
 	search.Merge(vault.CronJobs(ctx, t.Client), vault.Agents(ctx, t.Client))
 	if client, err := dynamic.NewForConfig(t.Config); err != nil {

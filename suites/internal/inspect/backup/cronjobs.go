@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
@@ -42,13 +43,7 @@ func (v Vault) CronJobs(ctx context.Context, client kubernetes.Interface) (searc
 	search.Unchecked("for backup CronJobs", err)
 	search.Cover(coverage)
 	for _, cronJob := range found {
-		var jobs []*batchv1.Job
-		coverage, err := walk.List(ctx, "Jobs", client.BatchV1().Jobs(cronJob.Namespace).List, metav1.ListOptions{}, func(job *batchv1.Job) error {
-			if slices.ContainsFunc(job.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.Kind == "CronJob" && owner.Name == cronJob.Name }) {
-				jobs = append(jobs, job)
-			}
-			return nil
-		})
+		jobs, coverage, err := jobsOf(ctx, client, cronJob)
 		source := cronJobSource(cronJob, jobs)
 		where, claims := localDestination(pods[types.NamespacedName{Namespace: cronJob.Namespace, Name: cronJob.Name}])
 		for _, other := range pods {
@@ -62,6 +57,18 @@ func (v Vault) CronJobs(ctx context.Context, client kubernetes.Interface) (searc
 		search.Sources = append(search.Sources, source)
 	}
 	return search
+}
+
+func jobsOf(ctx context.Context, client kubernetes.Interface, cronJob *batchv1.CronJob) ([]*batchv1.Job, report.Coverage, error) {
+	var jobs []*batchv1.Job
+	owner := func(o metav1.OwnerReference) bool { return o.Kind == "CronJob" && o.Name == cronJob.Name }
+	coverage, err := walk.List(ctx, "Jobs", client.BatchV1().Jobs(cronJob.Namespace).List, metav1.ListOptions{}, func(job *batchv1.Job) error {
+		if slices.ContainsFunc(job.OwnerReferences, owner) {
+			jobs = append(jobs, job)
+		}
+		return nil
+	})
+	return jobs, coverage, err
 }
 
 // Agents finds snapshot agents that run continuously, in Vault's pods or as a Deployment in its namespace.

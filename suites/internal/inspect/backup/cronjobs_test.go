@@ -138,3 +138,28 @@ func TestAgent(t *testing.T) {
 	search := vault.Agents(t.Context(), fake.NewClientset(agent))
 	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "Deployment prod/agent: it appears to take snapshots")
 }
+
+func TestAFailedDrillIsADefect(t *testing.T) {
+	job := func(name string, result batchv1.JobConditionType, age time.Duration, env ...corev1.EnvVar) runtime.Object {
+		j := &batchv1.Job{
+			Namespace: vault.Namespace, Name: name, OwnerReferences: []metav1.OwnerReference{{Kind: "CronJob", Name: drillCronJob}},
+			Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: ago(age)}}},
+		}
+		j.Spec.Template.Spec.Containers = []corev1.Container{{Name: "drill", Env: env}}
+		return j
+	}
+	for name, c := range map[string]struct {
+		jobs   []runtime.Object
+		defect string
+	}{
+		"not run yet":       {},
+		"failed":            {[]runtime.Object{job("bad", batchv1.JobFailed, time.Hour)}, "kubectl logs -n " + vault.Namespace + " job/bad"},
+		"recovered":         {jobs: []runtime.Object{job("bad", batchv1.JobFailed, day), job("good", batchv1.JobComplete, time.Hour)}},
+		"a chosen snapshot": {jobs: []runtime.Object{job("verify", batchv1.JobFailed, time.Hour, corev1.EnvVar{Name: "FROM", Value: "a"})}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			client := fake.NewClientset(append(c.jobs, cronJob(t, vault.Namespace, drillCronJob, save, ""))...)
+			assesstest.Want(t, vault.Drill(t.Context(), client), c.defect, "")
+		})
+	}
+}
