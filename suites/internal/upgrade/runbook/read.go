@@ -47,7 +47,7 @@ func Of(ctx context.Context, t *target.Target, image, kubeconfig string) (v Vaul
 			files, _ := t.ConfigFiles(ctx)
 			v.readAddresses(c, files, listener{service: set.Spec.ServiceName, port: t.Port(), tls: !t.Plaintext})
 		case c.Name == t.SidecarContainer && folder != "":
-			v.Sidecar, v.Folder = c.Name, folder
+			v.Sidecar, v.Folder, v.AuditFiles = c.Name, folder, auditFiles(c)
 		}
 	}
 	if v.Sidecar != "" || v.Storage != raft {
