@@ -204,9 +204,9 @@ func TestCustodyLossThatIsRefusedIsUndone(t *testing.T) {
 
 func TestEnableVersionReportsWhetherItChangedAnything(t *testing.T) {
 	for ref, want := range map[Ref]bool{
-		{Namespace: "share-0", Name: "1"}: true,
-		{Namespace: "gone", Name: "1"}:    false,
-		{Namespace: "share-0", Name: "9"}: false,
+		{Namespace: "share-0", Name: "1"}:                    true,
+		{Namespace: "gone", Name: "1"}:                       false,
+		{Namespace: "share-0", Name: "9"}:                    false,
 		{Namespace: "share-1", Name: "1", Detail: "earlier"}: false, // an operator has enabled it
 	} {
 		if enabled, err := enableVersion(t.Context(), twoShares(), ref); err != nil || enabled != want {

@@ -127,6 +127,16 @@ func TestReloadInterval(t *testing.T) {
 	runSeverityCases(t, "OPS-24", map[string]severityCase{"2.0": {interval, "warning set tls_reload_interval"}, "2.2": {edits: current}})
 }
 
+func TestSettingsThatVault22Changes(t *testing.T) {
+	stanza := func(text string) []string { return []string{`storage "raft" {`, text + "\n    storage \"raft\" {"} }
+	current, cloud := withImage("hashicorp/vault:2.2.2"), stanza(`cloud { resource_id = "a" }`)
+	runSeverityCases(t, "OPS-18", map[string]severityCase{
+		"cloud on 2.0": {edits: cloud},
+		"cloud on 2.2": {slices.Concat(cloud, current), "warning from version 2.2 on"},
+		"ui_settings":  {edits: slices.Concat(stanza("ui_settings {}"), current)},
+	})
+}
+
 func TestDeployedReleaseWithARemovedAPI(t *testing.T) {
 	for _, object := range []struct{ version, kind string }{
 		{"rbac.authorization.k8s.io/v1beta1", "ClusterRole"}, {"policy/v1beta1", "PodSecurityPolicy"},

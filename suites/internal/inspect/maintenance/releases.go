@@ -14,7 +14,9 @@ import "time"
 //   - CVE-2026-126309 and CVE-2026-126310: fixed in OpenBao 2.6.5 and 2.7.2.
 //   - Third-party summaries of Vault's release notes: 2.2.0 succeeded 2.1.2 on 2026-10-15, and 2.2.1 and 2.2.2
 //     (2026-11-12) have security fixes.
-var retrieved = time.Date(2027, time.January, 2, 0, 0, 0, 0, time.UTC)
+//   - Vault's tag v2.2.3 (2026-12-21) has further security fixes, such as commit e41476d484, and so have the releases
+//     2.6.6 and 2.7.4 of OpenBao.
+var retrieved = time.Date(2027, time.January, 9, 0, 0, 0, 0, time.UTC)
 
 // release is a minor version that has a successor.
 type release struct {
@@ -60,6 +62,6 @@ var (
 // The newest patch with known security fixes of each maintained minor version, in ascending order. Later patches may
 // exist, so the advice never calls one of these the newest.
 var (
-	vaultSecurityPatches   = []string{"1.19.25", "1.21.14", "2.2.2"}
-	openBaoSecurityPatches = []string{"2.6.5", "2.7.2"}
+	vaultSecurityPatches   = []string{"1.19.25", "1.21.14", "2.2.3"}
+	openBaoSecurityPatches = []string{"2.6.6", "2.7.4"}
 )

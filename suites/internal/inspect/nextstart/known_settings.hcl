@@ -11,7 +11,7 @@ ha_storage hsm imprecise_lease_role_tracking introspection_endpoint kms kms_libr
 listener log_file log_format log_level log_requests_level log_rotate_* max_lease_ttl observations
 operator_namespace_path pid_file plugin_directory plugin_file_permissions plugin_file_uid plugin_tmpdir
 post_unseal_trace_directory raw_storage_endpoint remove_irrevocable_lease_after replication reporting* request_limiter
-seal sentinel service_registration storage telemetry ui user_lockout
+seal sentinel service_registration storage telemetry ui ui_settings user_lockout
 END
 
 listener = <<END

@@ -221,6 +221,10 @@ func (s *Start) warnAboutIgnored(r *Report, blocks vaulthcl.Blocks) {
 			if name == reloadInterval && withoutReloadInterval.MatchString(s.Vault().Image) {
 				r.Warn("%s: Vault ignores %s at line %d before version 2.2", b.File.Name, name, b.Lines[name])
 			}
+			image := s.Vault().Image
+			if name == "cloud" && podspec.OfficialImage.MatchString(image) && !withoutReloadInterval.MatchString(image) {
+				r.Warn("%s: Vault ignores cloud at line %d from version 2.2 on: remove that stanza", b.File.Name, b.Lines[name])
+			}
 			reference := unexpanded.FindString(b.Attributes[name])
 			byKubelet := b.File.Path == "" && strings.HasPrefix(reference, "$(")
 			if reference != "" && !rendered && !byKubelet && !s.substitutes(reference) {
