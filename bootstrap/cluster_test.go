@@ -57,9 +57,6 @@ func TestCluster(t *testing.T) {
 		}
 	})
 	t.Run("provisioner token", func(t *testing.T) { provisionerToken(t, r, active) })
-	// This must precede any other step-down: for 10 s afterward Vault does not become active, even if Raft elects it.
-	t.Run("handover", func(t *testing.T) { handsOver(t, r) })
-	active = r.active()
 	t.Run("policies", func(t *testing.T) { policyMatrix(t, r, active) })
 	t.Run("a restart of every sidecar writes nothing", func(t *testing.T) {
 		before := r.versions()

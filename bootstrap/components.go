@@ -56,12 +56,13 @@ type parts struct {
 	keyCheck  *keycheck.Checker
 	rotation  rotate.Lock
 	store     *custody.Client
+	kube      *kube.Client // nil without the Kubernetes API
 	close     func()
 }
 
 // connect creates and wires the components.
 func (c *config) connect(ctx context.Context, board *status.Board, used func(), log *slog.Logger) (parts, error) {
-	hcl, err := policies.Load(c.policyDir)
+	hcl, err := policies.Load("") // the provisioner reads --policy-dir, so that a bad file stops only it
 	if err != nil {
 		return parts{}, err
 	}
@@ -106,12 +107,13 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	p := parts{gate: gate, taker: taker, close: func() { _ = store.Close() }, sidecar: sidecar.Options{
 		Pod: c.pod, Ordinal: n, Shares: c.shares, Threshold: c.threshold,
 		Vault: own, Peers: peers, Ring: ring, Markers: markers, Log: log, CustodyFailed: board.CustodyFailed, TokensLast: board.TokensLast,
-		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Policies: hcl, Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
+		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Policies: hcl, PolicyDir: c.policyDir,
+			Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
 			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: user.Holder, Copy: c.Copy, Log: log},
 		Claim: &takeover.Watcher{User: currentUser, Dir: markers, Board: board, Log: log.With("pod", c.pod)},
 		Stop:  c.control.Restart,
 	}}
-	p.store, p.rotation = store, rotate.LockIn(c.control)
+	p.store, p.kube, p.rotation = store, client, rotate.LockIn(c.control)
 	p.sidecar.Rotation = p.rotation
 	p.keyCheck = &keycheck.Checker{Vault: own, Board: board,
 		Verifier: keycheck.Verifier{Ring: ring, Log: log.With("pod", c.pod)}}
@@ -191,11 +193,11 @@ func (c *config) listenToVault(ctx context.Context, s *registrar.Server) error {
 		return err
 	}
 	return podtls.Server{Address: c.registrar, CertFile: c.access.Pair, KeyFile: c.access.Pair, What: "Vault's service registration", Flag: "--registrar-listen",
-		Log: s.Log}.Serve(ctx, s)
+		Log: s.Log, Shared: true}.Serve(ctx, s)
 }
 
-// awaitSealed keeps the registrar up until a stopping Vault has announced that it is sealed. Vault does not exit until
-// that announcement is acknowledged.
+// awaitSealed keeps the registrar up until a stopping Vault has announced that it is sealed, so that its label is
+// published.
 func (c *config) awaitSealed(ctx context.Context, s *registrar.Server) {
 	if !c.control.Stopping(ctx) || c.control.State().Handover == control.HandoverStuck {
 		return // only the sidecar is being stopped, or Vault was killed

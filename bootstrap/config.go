@@ -65,7 +65,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 		"writes in time or is unreachable; requires three --peers, --registrar-listen and the same --listen port in all pods")
 	fs.StringVar(&c.registrar, "registrar-listen", "", "loopback address on which to serve Vault's service registration in place of the API server; leave empty if Vault labels its own pod")
 	fs.StringVar(&c.access.Dir, "registrar-access", "/run/registrar", "directory that the Vault container mounts in place of a service account; the sidecar writes the files that Vault needs to trust the registrar there")
-	fs.StringVar(&c.access.Pair, "registrar-pair", "/tmp/registrar.pem", "file with the registrar's certificate and key, created when the sidecar first starts; must last as long as the pod and be hidden from other containers")
+	fs.StringVar(&c.access.Pair, "registrar-pair", "/run/registrar/registrar.pem", "file with the registrar's certificate and key, created when the sidecar first starts; the supervisor needs it as registrar.pem in --registrar-access")
 	fs.StringVar(&c.tokenListen, "token-listen", "", "loopback address on which to give Vault the token for --kms-key, "+
 		"in place of Google's metadata server; only for a --custody-endpoint")
 	fs.BoolVar(&c.keepRoot, "keep-root-token", false, "keep the root token in the key store valid instead of revoking it after provisioning")

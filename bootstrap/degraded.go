@@ -18,15 +18,19 @@ func (c *config) watchLeader(p *parts, fresh *vault.Client, board *status.Board)
 	}
 	_, port, _ := net.SplitHostPort(c.listen) // the status server reports an invalid address
 	w := &degraded.Watcher{Pod: c.pod, Vault: fresh, Peers: o.Peers, Control: c.control, Ring: o.Ring,
-		Gate: p.gate, Board: board, Log: o.Log.With("pod", c.pod)}
-	for _, peer := range o.Peers {
+		Sidecars: map[string]*vault.Client{}, Gate: p.gate, Board: board, Log: o.Log.With("pod", c.pod)}
+	var addresses []string
+	for pod, peer := range o.Peers {
 		client, err := peer.Sidecar(port)
 		if err != nil {
 			return err
 		}
-		w.Sidecars = append(w.Sidecars, client)
+		w.Sidecars[pod], addresses = client, append(addresses, client.Address())
 	}
-	w.Threshold.Store(int64(o.Threshold))
+	err := c.control.SetPeers(addresses)
+	if err != nil {
+		o.Log.Warn("Vault might keep its leadership while this sidecar is down", "pod", c.pod, "error", err.Error())
+	}
 	w.CanUnseal = p.keyCheck.CanRestart
 	w.TakesSnapshot = func() bool { return p.taker != nil && p.taker.Busy() }
 	w.MayMove = func() error {

@@ -12,14 +12,19 @@ import (
 func (c *config) checkKeys(p *parts) {
 	o := p.sidecar
 	p.keyCheck.Namespace, p.keyCheck.Peers, p.keyCheck.Control = o.Namespace, o.Peers, c.control
-	p.keyCheck.CheckHold = func(ctx context.Context) error { return checkHold(ctx, o.Self) }
+	p.keyCheck.CheckHold = func(ctx context.Context) error { return c.checkRestart(ctx, o.Self) }
 	if p.taker != nil {
 		p.taker.Opens = p.keyCheck.Opens
 	}
 }
 
-// checkHold also fails without the API server, because the Service would not follow a new leader.
-func checkHold(ctx context.Context, pod sidecar.Self) error {
+// checkRestart returns an error if Vault would not start again, or would be held. It also fails without the API server,
+// because the Service would not follow a new leader.
+func (c *config) checkRestart(ctx context.Context, pod sidecar.Self) error {
+	startError := c.control.State().Process.StartError
+	if startError != "" {
+		return errors.New("a mounted file is invalid: " + startError)
+	}
 	if pod == nil {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -22,15 +23,16 @@ type kubeAPI struct {
 	token string // path; ca.crt and namespace are in the same directory
 
 	mu      sync.Mutex
-	holds   map[string]string // by pod
-	down    bool              // respond with 503
-	deletes func(pod string)  // simulates the kubelet after a deletion; runs in its own goroutine
+	holds   map[string]string            // by pod
+	labels  map[string]map[string]string // by pod
+	down    bool                         // respond with 503
+	deletes func(pod string)             // simulates the kubelet after a deletion; runs in its own goroutine
 }
 
 // newKubeAPI starts the server and sets the environment variables that the kubelet would.
 func newKubeAPI(t *testing.T) *kubeAPI {
 	t.Helper()
-	a := &kubeAPI{holds: map[string]string{}}
+	a := &kubeAPI{holds: map[string]string{}, labels: map[string]map[string]string{}}
 	srv := httptest.NewTLSServer(a)
 	t.Cleanup(srv.Close)
 	dir := t.TempDir()
@@ -59,13 +61,15 @@ func (a *kubeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Header.Get("Authorization") != "Bearer a-token" || r.URL.Path != "/api/v1/namespaces/vault/pods/"+pod:
 		w.WriteHeader(http.StatusForbidden)
 		return
+	case r.Method == http.MethodPatch:
+		a.patch(pod, r)
 	case r.Method == http.MethodDelete:
 		if a.deletes != nil {
 			go a.deletes(pod)
 			a.deletes = nil
 		}
 	}
-	meta := map[string]any{"name": pod, "namespace": "vault", "uid": "uid-" + pod, "resourceVersion": "1"}
+	meta := map[string]any{"name": pod, "namespace": "vault", "uid": "uid-" + pod, "resourceVersion": "1", "labels": a.labels[pod]}
 	if reason, ok := a.holds[pod]; ok {
 		meta["annotations"] = map[string]string{machine.HoldAnnotation: reason}
 	}
@@ -73,6 +77,30 @@ func (a *kubeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := json.NewEncoder(w).Encode(map[string]any{"kind": "Pod", "apiVersion": "v1", "metadata": meta}); err != nil {
 		panic(fmt.Sprintf("answering the sidecar: %v", err))
 	}
+}
+
+// patch applies only the operations on single labels.
+func (a *kubeAPI) patch(pod string, r *http.Request) {
+	var operations []struct {
+		Path  string
+		Value any
+	}
+	_ = json.NewDecoder(r.Body).Decode(&operations) // the sidecar may have been killed
+	if a.labels[pod] == nil {
+		a.labels[pod] = map[string]string{}
+	}
+	for _, operation := range operations {
+		key, isLabel := strings.CutPrefix(operation.Path, "/metadata/labels/")
+		if isLabel {
+			a.labels[pod][key] = fmt.Sprint(operation.Value)
+		}
+	}
+}
+
+func (a *kubeAPI) label(pod, key string) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.labels[pod][key]
 }
 
 // hold sets or removes a pod's hold annotation.

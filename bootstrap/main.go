@@ -6,7 +6,7 @@
 //
 //   - copy-files is the init container. It copies /etc/hosts to a file that the sidecar can write, and the supervisor
 //     to a volume of Vault's container.
-//   - handover is the preStop hook, which makes an active Vault transfer leadership before it stops.
+//   - handover is the preStop hook, which keeps the sidecar running until an active Vault has transferred leadership.
 //   - break-glass generates a root token from the unseal keys.
 //   - rotate replaces the encryption key, the unseal keys or recovery keys, and the tokens.
 //   - restore restores a snapshot into an empty cluster.
@@ -33,7 +33,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
-	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/copyfile"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/drill"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
@@ -78,9 +77,7 @@ func dispatch(ctx context.Context, args []string) error {
 		}
 		return errors.Join(copyfile.To(args[1], "/etc/hosts", 0o644), copyfile.To(args[2], "/usr/local/bin/supervisor", 0o755))
 	case "handover":
-		log := restore.PodLog()
-		defer log.Close()
-		return handOver(ctx, args[1:], log)
+		return awaitHandover(ctx, args[1:])
 	case "break-glass":
 		return breakglass.Main(ctx, args[1:], os.LookupEnv, slog.New(slog.NewJSONHandler(os.Stdout, nil)))
 	case "rotate":
@@ -101,11 +98,7 @@ func dispatch(ctx context.Context, args []string) error {
 		_, err := fmt.Println(buildID)
 		return err
 	}
-	err := run(ctx, args, os.Stdout)
-	if errors.Is(err, errShed) {
-		return shed(ctx, slog.New(slog.NewJSONHandler(os.Stdout, nil)))
-	}
-	return err
+	return runAndShed(ctx, args)
 }
 
 // subcommand is the first argument, unless that is a flag.
@@ -127,14 +120,13 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	// Clear the handover of a previous container, but not after a re-exec: a handover may be in progress.
 	if again {
 		log.Debug("resumed after re-executing to clear memory", "pod", c.pod)
-	} else if err := c.control.SetHandover(control.NoHandover); err != nil {
-		log.Warn("shutdown of this pod might not wait for the leadership handover", "pod", c.pod, "error", err.Error())
 	}
 	board := status.NewBoard(c.pod)
 	board.Resume(past.Board)
+	files := c.mountedFiles(board, log)
+	files.sync()
 	secrets := &secretAge{after: c.shedAfter}
 	p, err := c.connect(ctx, board, secrets.touch, log)
 	if err != nil {
@@ -152,5 +144,5 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	}
 	s := sidecar.New(p.sidecar)
 	defer s.Close()
-	return (&process{parts: p, c: c, actor: s, board: board, secrets: secrets, log: log}).live(ctx)
+	return (&process{parts: p, c: c, actor: s, board: board, secrets: secrets, files: files, log: log}).live(ctx)
 }

@@ -23,6 +23,7 @@ type process struct {
 	actor   *sidecar.Sidecar
 	board   *status.Board
 	secrets *secretAge
+	files   *mountedFiles
 	log     *slog.Logger
 }
 
@@ -64,12 +65,16 @@ func (p *process) startBackground(ctx, serving context.Context, end context.Canc
 			}
 		})
 	}
+	wg.Go(func() { p.files.watch(serving) })
+	wg.Go(func() { p.handOverAtStop(serving) })
 	handler := http.NewServeMux()
 	handler.Handle("/", p.board.Handler())
 	handler.Handle(keycheck.Route, p.keyCheck)
 	wg.Go(func() { p.keyCheck.Run(ctx) })
 	if p.watcher != nil {
 		handler.HandleFunc(degraded.Route, p.watcher.ServeReport)
+		handler.HandleFunc(degraded.AloneRoute, p.watcher.ServeAlone)
+		handler.HandleFunc(degraded.StepDownRoute, p.watcher.ServeStepDown)
 		wg.Go(func() { p.watcher.Run(ctx) })
 	}
 	vital(func() error {
@@ -83,6 +88,7 @@ func (p *process) startBackground(ctx, serving context.Context, end context.Canc
 	}
 	if p.fence != nil {
 		wg.Go(func() { p.fence.Run(serving) })
+		wg.Go(func() { p.fence.WatchConnectivity(serving, p.kube.Connect) })
 	}
 	if p.hosts != nil {
 		wg.Go(func() { p.hosts.Run(serving) })
@@ -108,9 +114,6 @@ func (p *process) decided(ctx context.Context, t machine.Turn) {
 	p.keyCheck.Observe(t.Facts)
 	if p.taker != nil {
 		p.taker.Role(worthTaking(t.Facts))
-	}
-	if p.watcher != nil {
-		p.watcher.Threshold.Store(int64(t.Facts.Threshold))
 	}
 	p.show(t)
 }
@@ -140,6 +143,9 @@ func (p *process) ended(cause error) error {
 		}
 		if p.registrar != nil {
 			next.LastWordDue = p.registrar.Memory.LastWordDue()
+		}
+		if p.c.Endpoint == "" {
+			cause = errors.Join(rememberMetadataServer(), cause)
 		}
 		return errors.Join(storeResume(next), cause)
 	case cause != nil && !errors.Is(cause, context.Canceled):

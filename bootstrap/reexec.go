@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"cloud.google.com/go/compute/metadata"
+
 	"github.com/vaultproof/vaultproof/bootstrap/internal/catchup"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/sidecar"
@@ -82,18 +84,39 @@ func storeResume(s resumeState) error {
 	return nil
 }
 
-// shed re-executes the sidecar in place. It returns only on failure or cancellation.
-func shed(ctx context.Context, log *slog.Logger) error {
-	if ctx.Err() != nil {
-		return nil // shutting down
+// runAndShed runs the sidecar. If a re-exec fails, it continues in this process, because the pod must stay ready.
+func runAndShed(ctx context.Context, args []string) error {
+	log := slog.New(slog.NewJSONHandler(os.Stdout, nil))
+	for {
+		err := run(ctx, args, os.Stdout)
+		if !errors.Is(err, errShed) {
+			return err
+		}
+		if ctx.Err() != nil {
+			return nil // shutting down
+		}
+		log.Info("secrets are no longer needed; re-executing to clear them from memory")
+		err = shed()
+		log.Error("cannot re-execute, so secrets stay in memory until the next attempt", "error", err.Error())
 	}
+}
+
+// shed re-executes the sidecar in place. It returns only on failure.
+func shed() error {
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("finding the sidecar's own binary: %w", err)
 	}
-	log.Info("secrets are no longer needed; re-executing to clear them from memory")
-	if err := syscall.Exec(self, os.Args, os.Environ()); err != nil {
-		return fmt.Errorf("re-executing the sidecar: %w", err)
+	return syscall.Exec(self, os.Args, os.Environ())
+}
+
+// rememberMetadataServer saves the next process from detecting Google's metadata server. That would fail while the server
+// restarts, and the sidecar cannot start without credentials. Call it only after connecting to Google.
+func rememberMetadataServer() error {
+	const variable, defaultAddress = "GCE_METADATA_HOST", "169.254.169.254"
+	usesFile := os.Getenv("GOOGLE_APPLICATION_CREDENTIALS") != ""
+	if usesFile || os.Getenv(variable) != "" || !metadata.OnGCE() { // the library has cached that result
+		return nil
 	}
-	return nil
+	return os.Setenv(variable, defaultAddress)
 }

@@ -119,7 +119,7 @@ func testWaitsForFinalAnnouncement(t *testing.T) {
 		t.Error("still waiting after Vault's final announcement")
 	}
 	s.Memory.Announce(map[string]string{registrar.Sealed: "false"})
-	must(t, c.control.SetHandover(control.HandoverStuck))
+	must(t, c.control.SetHandover(control.HandoverStuck, nil))
 	began = time.Now()
 	c.awaitSealed(t.Context(), s)
 	if took := time.Since(began); took > time.Second {

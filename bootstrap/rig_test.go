@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -149,8 +150,15 @@ func (p *pod) args() []string {
 	return append([]string{"-vault-addr", p.URL(), "-vault-ca", r.Path("ca.crt"), "-pod-name", p.Name,
 		"-custody-endpoint", r.Custody.Endpoint, "-custody-project", secretmanagertest.Project,
 		"-custody-audience", secretmanagertest.Audience, "-custody-ca", r.Path("custody-ca.crt"), "-custody-token-file", r.Path("token"),
-		"-listen", fmt.Sprintf("127.0.0.1:%d", p.statusPort), "-tls-cert", r.Path("tls.crt"), "-tls-key", r.Path("tls.key"),
-		"-control-dir", string(p.container.Control()), "-storage-dir", p.markers(), "-keep-root-token", "-log-level", "debug", "-shed-after", "0s"}, p.extra...)
+		"-listen", p.statusAddress(), "-tls-cert", r.Path("tls.crt"), "-tls-key", r.Path("tls.key"),
+		"-control-dir", string(p.container.Control()), "-storage-dir", p.markers(), "-keep-root-token", "-log-level", "debug", "-shed-after", "0s",
+		"-last-good-dir", r.Path(p.Name + ".last-good")}, p.extra...)
+}
+
+// statusAddress has the same IP address as Vault's listener.
+func (p *pod) statusAddress() string {
+	host, _, _ := strings.Cut(p.Listen, ":")
+	return fmt.Sprintf("%s:%d", host, p.statusPort)
 }
 
 // connectArgs are the flags that locate Vault and the key store.
@@ -178,7 +186,7 @@ func (p *pod) startSidecar() {
 }
 
 func (p *pod) status() (s status.Status, err error) {
-	resp, err := p.rig.http.Get(fmt.Sprintf("https://127.0.0.1:%d/status", p.statusPort))
+	resp, err := p.rig.http.Get("https://" + p.statusAddress() + "/status")
 	if err != nil {
 		return s, err
 	}
@@ -188,7 +196,7 @@ func (p *pod) status() (s status.Status, err error) {
 
 // readyz returns the status code of the readiness probe.
 func (p *pod) readyz() (int, error) {
-	resp, err := p.rig.http.Get(fmt.Sprintf("https://127.0.0.1:%d/readyz", p.statusPort))
+	resp, err := p.rig.http.Get("https://" + p.statusAddress() + "/readyz")
 	if err != nil {
 		return 0, err
 	}

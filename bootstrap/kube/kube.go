@@ -11,11 +11,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -58,6 +60,8 @@ type Client struct {
 	cluster         string
 	timeout         time.Duration // of one call
 	http            *http.Client
+	address         string // of the API server, as host:port
+	dial            func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Namespace returns the pod's namespace.
@@ -67,10 +71,22 @@ func (c *Client) Namespace() string { return c.namespace }
 // CA is replaced.
 func (c *Client) Cluster() string {
 	ca, err := os.ReadFile(filepath.Join(filepath.Dir(c.tokenFile), "ca.crt"))
-	if err != nil {
+	if err != nil || !x509.NewCertPool().AppendCertsFromPEM(ca) {
 		return c.cluster
 	}
 	return ClusterOf(ca)
+}
+
+// Connect opens and closes a new connection to the API server. Calls reuse theirs, which a NetworkPolicy never cuts.
+func (c *Client) Connect(ctx context.Context) error {
+	bounded, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	conn, err := c.dial(bounded, "tcp", c.address)
+	if err != nil {
+		return fmt.Errorf("opening a new connection: %w", transportError(ctx, err))
+	}
+	_ = conn.Close() // the connection has worked
+	return nil
 }
 
 // New returns a client for the pod's namespace. It returns ErrAbsent outside a pod or if no token is mounted.
@@ -98,14 +114,17 @@ func New(c Config) (*Client, error) {
 	if ns == "" {
 		return nil, fmt.Errorf("file %s is empty: it must contain this pod's namespace", filepath.Join(dir, "namespace"))
 	}
+	connections := transport(caFile, c.Host)
 	return &Client{
+		address:   net.JoinHostPort(c.Host, c.Port),
+		dial:      connections.DialTLSContext,
 		base:      namespaceURL(c.Host, c.Port, ns),
 		tokenFile: c.TokenFile,
 		namespace: ns,
 		cluster:   ClusterOf(ca),
 		timeout:   callTimeout,
 		http: &http.Client{
-			Transport: transport(caFile, c.Host),
+			Transport: connections,
 			// Never send the token to another host.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},

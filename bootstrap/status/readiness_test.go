@@ -239,7 +239,7 @@ func (blockedVault) SealStatus(context.Context) (vault.Seal, error) {
 
 func TestBlockedVaultIsReadyOnlyWhileItChangesRole(t *testing.T) {
 	for state, want := range map[control.State]bool{
-		{Loading: true}: true, {StoppingSince: time.Now()}: true, {Process: control.Process{ActiveSince: time.Now()}}: false,
+		{Loading: true}: true, {Process: control.Process{StoppingSince: time.Now()}}: true, {Process: control.Process{ActiveSince: time.Now()}}: false,
 	} {
 		dir := control.Dir(t.TempDir())
 		if err := dir.Update(func(s *control.State) { *s = state }); err != nil {

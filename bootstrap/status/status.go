@@ -18,7 +18,10 @@ import (
 
 // stuckAfter is how long a turn of the machine may take before the sidecar no
 // longer counts as alive. It exceeds the longest step, sys/init.
-const stuckAfter = 3 * time.Minute
+//
+// While the pod is ready, stuckWhileReady applies, because a restart would remove it from the Service. A slow key store
+// can prolong a turn by seconds for each version of a secret.
+const stuckAfter, stuckWhileReady = 3 * time.Minute, time.Hour
 
 const (
 	// hungAfter is how long Vault may be unresponsive after it starts, unless it is being restored. It matches the
@@ -169,7 +172,11 @@ func (b *Board) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		b.mu.Lock()
-		alive := b.holding || b.now().Sub(b.turned) < stuckAfter
+		limit := stuckAfter
+		if b.now().Sub(b.readyAt) < readyFor {
+			limit = stuckWhileReady
+		}
+		alive := b.holding || b.now().Sub(b.turned) < limit
 		b.mu.Unlock()
 		answer(w, alive, map[string]any{"alive": alive})
 	})

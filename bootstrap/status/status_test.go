@@ -51,6 +51,10 @@ func TestPaths(t *testing.T) {
 	if code, _ := get(t, b, "/healthz"); code != http.StatusServiceUnavailable {
 		t.Errorf("/healthz of a stuck machine: %d; want 503", code)
 	}
+	b.wasReady()
+	if code, _ := get(t, b, "/healthz"); code != http.StatusOK {
+		t.Errorf("/healthz of a slow machine in a ready pod: %d; a restart would remove it from the Service", code)
+	}
 	b.Set(Status{State: "initialised"}, true)
 	now = now.Add(stuckAfter)
 	if code, _ := get(t, b, "/healthz"); code != http.StatusOK {

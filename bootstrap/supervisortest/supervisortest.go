@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/yaml"
@@ -78,6 +77,13 @@ func (c Container) Command(manifests fs.FS, env ...string) *exec.Cmd {
 	return command
 }
 
+// StopHook returns the container's preStop hook. env adds to the test's variables.
+func (c Container) StopHook(env ...string) *exec.Cmd {
+	command := exec.Command(c.Path(podspec.Supervisor), "stop")
+	command.Env = append(append(os.Environ(), supervisor.RootVariable+"="+c.root), env...)
+	return command
+}
+
 // ControlDir returns an empty directory. The name of t.TempDir can be too long for a socket.
 func ControlDir(t testing.TB) control.Dir {
 	t.Helper()
@@ -90,5 +96,5 @@ func ControlDir(t testing.TB) control.Dir {
 // BeginStop records that Vault is stopping, as its preStop hook does.
 func BeginStop(t testing.TB, dir control.Dir) {
 	t.Helper()
-	testutil.Must(t, dir.Update(func(s *control.State) { s.StoppingSince = time.Now() }))
+	testutil.Must(t, dir.BeginStop())
 }

@@ -236,7 +236,10 @@ func TestRegistrarVolumes(t *testing.T) {
 	if read.Name == "" || read.Name != written.Name || !read.ReadOnly || written.ReadOnly {
 		t.Errorf("Vault reads %+v, the sidecar writes %+v; want one volume", read, written)
 	}
-	private := mounted("bootstrap", path.Dir(env["REGISTRAR_PAIR"]))
+	if env["REGISTRAR_PAIR"] != env["REGISTRAR_ACCESS"]+"/registrar.pem" {
+		t.Errorf("the supervisor cannot find the registrar's key in %s", env["REGISTRAR_PAIR"])
+	}
+	private := mounted("bootstrap", path.Dir(env["LAST_GOOD_DIR"]))
 	for _, v := range pod.Volumes {
 		if (v.Name == read.Name || v.Name == private.Name) && (v.EmptyDir == nil || v.EmptyDir.Medium != corev1.StorageMediumMemory) {
 			t.Errorf("volume %s is %+v; want one in memory", v.Name, v.VolumeSource)
@@ -244,7 +247,7 @@ func TestRegistrarVolumes(t *testing.T) {
 	}
 	for _, c := range pod.Containers {
 		if c.Name != "bootstrap" && slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == private.Name }) || private.Name == "" {
-			t.Errorf("container %s can read the registrar's key, or the key has no volume: %+v", c.Name, private)
+			t.Errorf("container %s can read the copies of the sidecar's tokens, or they have no volume: %+v", c.Name, private)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	defer store.Close()
 	ring := &keys.Ring{Store: store, Prefix: c.Prefix, Shares: c.shares}
 	root := &provision.RootToken{Vault: own, Ring: ring, Log: log}
-	client, _ := kube.New(kube.FromEnv(kube.DefaultTokenFile, env)) // without it, only --copy applies
+	client, _ := kube.New(kube.FromEnv(c.LastGood.Copy(kube.DefaultTokenFile), env)) // without it, only --copy applies
 	user := c.User(ring, "", client)
 	history, _ := user.Read(ctx, nil) // an unreadable claim must not prevent a root token
 	readOnly := user.Standing(history).Err()

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/mounted"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
@@ -29,6 +30,15 @@ type Options struct {
 	Region                              string // for new secrets
 	KMSKey                              string // with which Vault unseals itself; empty for a Shamir seal
 	Copy                                bool   // see keys.User
+	// LastGood has the copies that Parse substitutes for the mounted files.
+	LastGood mounted.Dir
+}
+
+const lastGoodFlag = "last-good-dir"
+
+// mountedFlags name the mounted files, in all commands that have them.
+var mountedFlags = []string{
+	"tls-cert", "tls-key", "vault-ca", "published-ca", "custody-ca", "custody-token-file", "kube-token-file", "policy-dir",
 }
 
 // Flags adds a flag for each of the options.
@@ -44,12 +54,14 @@ func (o *Options) Flags(fs *flag.FlagSet) {
 	fs.StringVar(&o.Prefix, "custody-prefix", "vault", "prefix of all secret names")
 	fs.StringVar(&o.Region, "custody-region", "", "region in which to store new secrets; if empty, Google chooses, which an organization policy might forbid")
 	fs.StringVar(&o.KMSKey, "kms-key", "", "resource name of the Cloud KMS key in Vault's gcpckms seal; empty for a Shamir seal")
+	fs.StringVar((*string)(&o.LastGood), lastGoodFlag, "", "private in-memory directory in which the sidecar keeps the "+
+		"last valid version of each mounted file, for itself and its commands; if empty, they read the mounted files")
 	fs.BoolVar(&o.Copy, "copy", false, "this deployment is a copy, and changes no keys, tokens or snapshots of another Vault; set by \"vaultproof deploy --copy\"")
 }
 
 // Parse reads args into fs. A flag that is not given falls back to the
 // environment variable of its name in capitals (-pod-name to POD_NAME), then to
-// its default.
+// its default. The path of a mounted file is then replaced by that of its last good copy.
 func Parse(fs *flag.FlagSet, args []string, env func(string) (string, bool)) error {
 	if err := fs.Parse(args); err != nil {
 		return fmt.Errorf("reading the command line: %w", err)
@@ -68,6 +80,13 @@ func Parse(fs *flag.FlagSet, args []string, env func(string) (string, bool)) err
 			}
 		}
 	})
+	dir := fs.Lookup(lastGoodFlag)
+	for _, name := range mountedFlags {
+		file := fs.Lookup(name)
+		if dir != nil && file != nil {
+			errs = append(errs, file.Value.Set(mounted.Dir(dir.Value.String()).Copy(file.Value.String())))
+		}
+	}
 	return errors.Join(errs...)
 }
 

@@ -30,7 +30,7 @@ func TestAStopIsNoticedAndExpires(t *testing.T) {
 		time.AfterFunc(time.Second, func() { supervisortest.BeginStop(t, dir) })
 		g.Expect(dir.Stopping(t.Context())).To(BeTrue())
 		g.Expect(dir.InProgress()).To(BeTrue())
-		g.Expect(dir.SetHandover(control.HandoverStuck)).To(Succeed())
+		g.Expect(dir.SetHandover(control.HandoverStuck, nil)).To(Succeed())
 		g.Expect(dir.InProgress()).To(BeFalse())
 
 		time.Sleep(5 * time.Minute)

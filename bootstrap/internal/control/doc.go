@@ -9,8 +9,8 @@
 //
 // # Stopping a pod
 //
-// The kubelet runs the preStop hooks of both containers concurrently, and sends SIGTERM to each container when its hook
-// ends. Vault's hook sets [State.StoppingSince], and the sidecar's hook advances [State.Handover]. Without the first,
-// only the sidecar is restarting and leadership stays. Without the second, only Vault is restarting and its hook does
-// not wait.
+// The kubelet runs the preStop hooks of both containers, and sends SIGTERM to each container when its hook ends. On a busy
+// node it can start them seconds apart. Vault's hook therefore only sets [Process.StoppingSince], and the sidecar's running
+// process advances [State.Handover]. Both hooks wait for that. If Vault's hook never starts, only the sidecar is
+// restarting.
 package control

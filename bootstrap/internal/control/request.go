@@ -23,7 +23,8 @@ const (
 	// Restart sends SIGTERM to Vault, after which the kubelet restarts the container.
 	Restart Action = "restart"
 	// Quit sends SIGQUIT to Vault, which logs its goroutines and exits without waiting for its disk. Vault is the
-	// container's first process, so the kernel would discard a SIGKILL from the supervisor.
+	// container's first process, so the kernel would discard a SIGKILL from the supervisor. The supervisor refuses if
+	// Vault could not start again.
 	Quit Action = "quit"
 	// QuitHung is Quit for a Vault that hangs. The log then says so.
 	QuitHung Action = "quit-hung"
@@ -94,6 +95,16 @@ func (d Dir) Examine(ctx context.Context, blocks int, timeout time.Duration) (De
 func (d Dir) Memory() (used, limit float64, err error) {
 	r, err := d.call(context.Background(), Request{Action: ReadMemory, Deadline: time.Now().Add(memoryTimeout)})
 	return r.MemoryUsed, r.MemoryLimit, err
+}
+
+// SupervisorRuns reports whether the supervisor accepts requests.
+func (d Dir) SupervisorRuns() bool {
+	conn, err := net.Dial("unix", d.socket())
+	if err != nil {
+		return false
+	}
+	_ = conn.Close() // nothing was sent
+	return true
 }
 
 // notify does not wait for the response, because Vault's container may have hardly any CPU time.

@@ -34,10 +34,14 @@ type State struct {
 	Loading bool
 	// Unsealed means that the Vault which the sidecar last started has unsealed itself.
 	Unsealed bool
-	// StoppingSince is when Vault's preStop hook began.
-	StoppingSince time.Time
+	// Handover is the progress since Vault's preStop hook began, and HandoverError the reason if it failed.
 	Handover      Handover
-	Recovery      Recovery
+	HandoverError string
+	// Peers has the addresses of the other pods' sidecars, separated by commas.
+	Peers string
+	// PeerAloneAt is when a peer last reported that its sidecar is down.
+	PeerAloneAt time.Time
+	Recovery    Recovery
 	// Recovering lasts from Vault's start with peers.json until the sidecar sees that the quorum is back.
 	Recovering bool
 }
@@ -54,16 +58,20 @@ type Process struct {
 	ActiveSince, SteppedDown time.Time
 	// LeaderlessSince is set while Vault is a standby that receives nothing from a Raft leader.
 	LeaderlessSince time.Time
+	// StoppingSince is when Vault's preStop hook began.
+	StoppingSince time.Time
+	// StartError is set while Vault could not start again with its mounted certificate or configuration.
+	StartError string
 }
 
-// Handover is the progress of the sidecar's preStop hook.
+// Handover is the progress of the transfer of leadership before Vault stops.
 type Handover uint8
 
 // The steps of a handover.
 const (
-	// NoHandover means that the sidecar is not stopping.
+	// NoHandover means that the sidecar has not noticed a stop.
 	NoHandover Handover = iota
-	// HandoverBegun makes Vault's hook wait.
+	// HandoverBegun makes the preStop hooks wait.
 	HandoverBegun
 	// HandoverDone lets Vault stop, whatever the outcome.
 	HandoverDone

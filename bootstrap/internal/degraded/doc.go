@@ -24,7 +24,7 @@
 //	cannot reach the other peer's client port or Raft port, or
 //	follows another leader
 //	the voters are not exactly these three pods, or this pod could   report
-//	not unseal after a stop
+//	not start or unseal after a stop
 //	Vault is unreachable                                             step down
 //	otherwise                                                        stop Vault
 //
@@ -44,4 +44,10 @@
 //
 // A standby that passes the tests but has not caught up renews the handover token once, so that it has a new entry to
 // receive.
+//
+// # A peer without its sidecar
+//
+// Such a pod is not in the Service, and could not be unsealed again. Its supervisor therefore notifies the other
+// sidecars, whose pods then let it vote before they campaign. It still wins if it has the longer Raft log, and it may
+// already be active. Its supervisor then has one standby's sidecar request the step-down, which keeps its vote.
 package degraded

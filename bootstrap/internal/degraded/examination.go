@@ -1,8 +1,10 @@
 package degraded
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -38,7 +40,9 @@ type examination struct {
 	began  time.Time
 	leader vault.Leader // the local Vault's response before the tests
 	// conclusive means that Vault promptly reported that it is active, and had no good reason to be slow.
+	// Otherwise, doubt has the reason.
 	conclusive     bool
+	doubt          string
 	thorough, late bool
 	defect         control.Defect
 	peers          []report // only of those that responded
@@ -63,7 +67,13 @@ func (w *Watcher) examine(ctx context.Context, d depth) examination {
 	if untested != nil && defect != "" {
 		w.reportDegraded(decision{stay, symptom(defect), "the test of a commit needs a token: " + untested.Error()})
 	}
-	e.defect, e.conclusive = defect, e.leader.Self && err == nil && !w.Control.Loading() && !w.Control.StopBegun()
+	e.doubt = cmp.Or(
+		when(w.Control.StopBegun(), "this pod is being stopped"),
+		when(w.Control.Loading(), "Vault is still loading"),
+		when(!e.leader.Self, fmt.Sprintf("Vault did not report within %s that it is active, so it may only lack CPU time", fast)),
+		when(err != nil, fmt.Sprintf("the disk was not tested: %v", err)),
+	)
+	e.defect, e.conclusive = defect, e.doubt == ""
 	return e
 }
 

@@ -47,7 +47,7 @@ func TestNoCommitIsTestedWithoutTheKeyStoreOrDuringASnapshot(t *testing.T) {
 func TestASidecarWithoutAReportIsUnfit(t *testing.T) {
 	g, r := NewWithT(t), newRig(t)
 	earlier, _ := serve(t, r.Board.Handler().ServeHTTP)
-	r.Sidecars = append(r.Sidecars, earlier)
+	r.Sidecars["vault-1"] = earlier
 	e := r.examine(t.Context(), thorough)
 	g.Expect(e.peers).To(BeEmpty())
 	g.Expect(e.unfit(1, 0)).To(ContainSubstring("unreachable"))

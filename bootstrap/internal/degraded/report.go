@@ -3,21 +3,23 @@ package degraded
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
 const (
-	reportPath = "peer-report"
 	// Route is where a sidecar serves its report. The prefix lets Vault's client, with its TLS verification, read it.
-	Route = "GET /v1/" + reportPath
+	Route = "GET " + control.ReportPath
 	// reportTimeout allows for retransmissions, because a report crosses the network that is being tested.
 	reportTimeout = 2 * time.Second
 )
@@ -45,8 +47,9 @@ func (w *Watcher) fetchReports(ctx context.Context, inDepth bool) []report {
 	query := url.Values{"pod": {w.Pod}, "thorough": {strconv.FormatBool(inDepth)}}
 	var requests sync.WaitGroup
 	reports := make([]report, len(w.Sidecars))
-	for i, sidecar := range w.Sidecars {
-		requests.Go(func() { _ = sidecar.ReadJSON(ctx, nil, reportPath, query, &reports[i]) }) // a silent peer is unfit
+	for i, pod := range slices.Sorted(maps.Keys(w.Sidecars)) {
+		// A silent peer is unfit.
+		requests.Go(func() { _ = w.Sidecars[pod].ReadJSON(ctx, nil, path.Base(control.ReportPath), query, &reports[i]) })
 	}
 	requests.Wait()
 	return slices.DeleteFunc(reports, func(r report) bool { return r.Pod == "" })

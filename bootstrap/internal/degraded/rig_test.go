@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"encoding/pem"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -67,7 +68,7 @@ func newRig(t *testing.T) *rig {
 		Pod: "vault-0", Vault: local, Peers: map[string]*vault.Client{"vault-1": local, "vault-2": local},
 		Control: supervisortest.ControlDir(t), Ring: &keys.Ring{Store: store{}, Prefix: "vault"},
 		CanUnseal: func(context.Context) error { return nil }, TakesSnapshot: func() bool { return false },
-		MayMove: func() error { return nil }, Gate: &catchup.Gate{},
+		MayMove: func() error { return nil }, Gate: &catchup.Gate{}, Sidecars: map[string]*vault.Client{},
 		Board: status.NewBoard("vault-0"), Log: slog.New(slog.DiscardHandler),
 	}
 	var err error
@@ -103,9 +104,9 @@ func (r *rig) serveVault(out http.ResponseWriter, request *http.Request) {
 // reportWith adds peers whose sidecars always respond with these reports.
 func (r *rig) reportWith(t *testing.T, reports ...report) {
 	t.Helper()
-	for _, fixed := range reports {
+	for i, fixed := range reports {
 		sidecar, _ := serve(t, func(out http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(out).Encode(fixed) })
-		r.Sidecars = append(r.Sidecars, sidecar)
+		r.Sidecars[fmt.Sprint("vault-", i+1)] = sidecar
 	}
 }
 

@@ -1,9 +1,11 @@
 package degraded
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +30,8 @@ const (
 	maxSeries, rest = 40, 5 * time.Second
 	// preparedFor is how long the checks of a move are valid.
 	preparedFor = 10 * time.Second
+	// logAgain is how long the same reason for postponing a move is not logged again.
+	logAgain = time.Minute
 )
 
 // Watcher examines the local Vault, and reports to the sidecars of its peers.
@@ -36,15 +40,13 @@ type Watcher struct {
 	// Vault must use a new connection for each request, so that a full queue of connections shows as a busy Vault.
 	Vault    *vault.Client
 	Peers    map[string]*vault.Client // by pod name
-	Sidecars []*vault.Client          // of the peers
+	Sidecars map[string]*vault.Client // of the peers
 	Control  control.Dir
 	Ring     *keys.Ring
 	// MayMove returns an error while leadership must stay.
 	MayMove func() error
 	// CanUnseal returns an error unless Vault would be unsealed after a restart.
-	CanUnseal func(context.Context) error
-	// Threshold is the number of unseal keys that Vault last required. On a stalled disk, it cannot report that.
-	Threshold     atomic.Int64
+	CanUnseal     func(context.Context) error
 	TakesSnapshot func() bool
 	// Gate receives the result for a standby.
 	Gate  *catchup.Gate
@@ -54,6 +56,10 @@ type Watcher struct {
 	busy atomic.Bool
 	// callers has the pods whose report is being prepared.
 	callers sync.Map
+	// replacing is held during the step-down of a leader without its sidecar.
+	replacing sync.Mutex
+	// logged has the time at which each reason for postponing a move was last logged. Only Run's goroutine uses it.
+	logged map[string]time.Time
 }
 
 // Busy reports whether a re-exec would interrupt an investigation or a move.
@@ -90,6 +96,7 @@ func (w *Watcher) watchLeader(ctx context.Context) {
 		switch {
 		case !e.conclusive:
 			healthy = 0
+			w.logInconclusive(e)
 		case e.suspicious() || stopped || w.Board.Leadership().Degraded != "":
 			delay.Sleep(ctx, w.investigate(ctx, e.defect != "" || !e.suspicious()))
 			healthy, writes, testedAt = 0, 0, time.Now()
@@ -119,9 +126,13 @@ func (w *Watcher) investigate(ctx context.Context, testCommit bool) time.Duratio
 		e := w.examine(ctx, depth{blocks: thorough.blocks, peers: true, commit: testCommit})
 		checks.Wait()
 		if !e.conclusive {
+			w.logInconclusive(e)
 			return 0
 		}
 		if !e.suspicious() {
+			if cause != "" {
+				w.logPostponed(cause, "the next examination did not confirm that")
+			}
 			w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded = "" })
 			return 0
 		}
@@ -142,14 +153,41 @@ func (w *Watcher) investigate(ctx context.Context, testCommit bool) time.Duratio
 	return rest
 }
 
-// reportDegraded logs only the first obstacle, because it can change with every examination.
 func (w *Watcher) reportDegraded(d decision) {
 	if d.cause == "" {
 		return
 	}
 	why := fmt.Sprintf("%s; %s: %s", d.cause, d.action, d.obstacle)
-	if w.Board.Leadership().Degraded == "" {
+	if w.isNews(why) {
 		w.Log.Warn("the active Vault is degraded", "why", why)
 	}
 	w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded = why })
+}
+
+// logInconclusive explains why an examination that found a symptom does not count.
+func (w *Watcher) logInconclusive(e examination) {
+	cause := cmp.Or(symptom(e.defect), symptom(when(e.late, string(lateCommits))), symptom(when(e.lostByAll(1), string(unreachable))))
+	if cause != "" && w.active() {
+		w.logPostponed(cause, e.doubt)
+	}
+}
+
+func (w *Watcher) logPostponed(cause symptom, reason string) {
+	if w.isNews(string(cause) + reason) {
+		w.Log.Info("postponing a move of the leadership", "symptom", cause, "why", reason)
+	}
+}
+
+// isNews limits the log, because the obstacle can change with every examination.
+func (w *Watcher) isNews(message string) bool {
+	maps.DeleteFunc(w.logged, func(_ string, at time.Time) bool { return time.Since(at) >= logAgain })
+	_, known := w.logged[message]
+	if known {
+		return false
+	}
+	if w.logged == nil {
+		w.logged = map[string]time.Time{}
+	}
+	w.logged[message] = time.Now()
+	return true
 }

@@ -17,7 +17,7 @@
 // unplanned step-down is not delayed, because clients of a partitioned pod need the error to reconnect.
 //
 // Vault takes that lock only after its running requests have completed, so one slow request would delay all new ones.
-// The hook therefore steps down when no request has been running for 200 ms, or after 15 s.
+// The sidecar therefore steps down when no request has been running for 200 ms, or after 15 s.
 //
 // Clients that see no error keep their connections, on which Vault would return 503 once it stops. The supervisor in
 // Vault's container therefore makes every former leader close each connection after its next response. That also removes the
@@ -31,5 +31,5 @@
 // killed with SIGQUIT, the one signal that it does not handle. As a standby it has nothing to lose, and the other pods
 // elect a leader as soon as they notice.
 //
-// Package control describes how the preStop hooks of the pod's two containers coordinate.
+// Package control describes how the sidecar and the preStop hooks of the pod's two containers coordinate.
 package handover

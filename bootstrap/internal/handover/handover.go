@@ -62,8 +62,6 @@ type Handover struct {
 	// Secret is the name of the token's secret, for messages. Token reads it.
 	Secret string
 	Token  func(ctx context.Context) ([]byte, error)
-	// Stopping reports whether Vault is being stopped too.
-	Stopping func(ctx context.Context) bool
 	// LongestRequest, if set, returns the age of the oldest request that Vault is serving.
 	LongestRequest func(ctx context.Context, token []byte) (time.Duration, error)
 	// Settle is how long to stay after leadership has moved.
@@ -79,9 +77,6 @@ func (h *Handover) Run(ctx context.Context) (string, error) {
 	}
 	if !was.Self {
 		return "nothing to hand over: Vault is not active", nil
-	}
-	if !h.Stopping(ctx) {
-		return "no handover needed: only the sidecar is stopping, not Vault", nil
 	}
 	token, err := delay.Within(ctx, tokenTimeout, h.Token)
 	if err != nil {

@@ -87,7 +87,7 @@ func moves(v *standIn, _ int) {
 }
 
 // attempt runs a handover from v, whose token read is counted.
-func attempt(t *testing.T, v *standIn, stopping bool, token func(context.Context) ([]byte, error)) (
+func attempt(t *testing.T, v *standIn, token func(context.Context) ([]byte, error)) (
 	message string, reads int, took time.Duration, err error,
 ) {
 	t.Helper()
@@ -111,8 +111,7 @@ func attempt(t *testing.T, v *standIn, stopping bool, token func(context.Context
 		defer cancel()
 		begin := time.Now()
 		message, err = (&Handover{Vault: fresh, Secret: "vault-handover-token",
-			Token:    func(ctx context.Context) ([]byte, error) { reads++; return token(ctx) },
-			Stopping: func(context.Context) bool { return stopping },
+			Token: func(ctx context.Context) ([]byte, error) { reads++; return token(ctx) },
 		}).Run(ctx)
 		took = time.Since(begin)
 	})
@@ -123,16 +122,14 @@ func good(context.Context) ([]byte, error) { return []byte("the-token"), nil }
 
 func TestNothingToHandOver(t *testing.T) {
 	for name, tt := range map[string]struct {
-		vault    *standIn
-		stopping bool
-		want     string
+		vault *standIn
+		want  string
 	}{
-		"standby":          {&standIn{leader: other}, true, "not active"},
-		"sealed":           {&standIn{sealed: true}, true, "cannot confirm that Vault is active"},
-		"only the sidecar": {&standIn{active: true, leader: own}, false, "only the sidecar is stopping"},
+		"standby": {&standIn{leader: other}, "not active"},
+		"sealed":  {&standIn{sealed: true}, "cannot confirm that Vault is active"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			message, reads, _, err := attempt(t, tt.vault, tt.stopping, good)
+			message, reads, _, err := attempt(t, tt.vault, good)
 			if err != nil || !strings.Contains(message, tt.want) {
 				t.Errorf("message %q, error %v", message, err)
 			}
@@ -167,7 +164,7 @@ func TestHandsOver(t *testing.T) {
 			// Use a fake clock: a stall longer than stuckAfter would abort the handover.
 			synctest.Test(t, func(t *testing.T) {
 				v := &standIn{active: true, leader: own, onStep: tt.onStep}
-				message, err := (&Handover{Vault: v, Token: good, Stopping: func(context.Context) bool { return true }}).Run(t.Context())
+				message, err := (&Handover{Vault: v, Token: good}).Run(t.Context())
 				if err != nil || !strings.Contains(message, other) {
 					t.Errorf("message %q, error %v", message, err)
 				}
@@ -201,7 +198,7 @@ func TestFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, _, took, err := attempt(t, tt.vault, true, tt.token)
+			_, _, took, err := attempt(t, tt.vault, tt.token)
 			for _, want := range tt.want {
 				if err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("error %v; want one that contains %q", err, want)
@@ -251,7 +248,7 @@ func TestStaysUntilClientsHaveFollowed(t *testing.T) {
 func testStaysUntilClientsHaveFollowed(t *testing.T) {
 	run := func(ctx context.Context, leads bool) time.Duration {
 		begin := time.Now()
-		h := &Handover{Vault: &yielding{leads: leads}, Token: good, Stopping: func(context.Context) bool { return true }, Settle: 300 * time.Millisecond}
+		h := &Handover{Vault: &yielding{leads: leads}, Token: good, Settle: 300 * time.Millisecond}
 		if _, err := h.Run(ctx); err != nil {
 			t.Fatal(err)
 		}
@@ -295,8 +292,7 @@ func TestWaitsForABlockedVaultAndThenForwards(t *testing.T) {
 	for blocked, want := range map[time.Duration]error{30 * time.Second: nil, time.Hour: errBlocked} {
 		synctest.Test(t, func(t *testing.T) {
 			begin := time.Now()
-			h := &Handover{Vault: &draining{yielding{leads: true}, begin.Add(blocked)}, Token: good, Settle: Settle,
-				Stopping: func(context.Context) bool { return true }}
+			h := &Handover{Vault: &draining{yielding{leads: true}, begin.Add(blocked)}, Token: good, Settle: Settle}
 			ctx, cancel := context.WithTimeout(t.Context(), Budget+Settle)
 			defer cancel()
 			_, err := h.Run(ctx)
@@ -329,7 +325,7 @@ func TestStepDownWaitsForASlowRequest(t *testing.T) {
 					steppedDown = time.Since(begin)
 					v.set(false, other)
 				}}
-				h := &Handover{Vault: v, Token: good, Stopping: func(context.Context) bool { return true }}
+				h := &Handover{Vault: v, Token: good}
 				h.LongestRequest = func(context.Context, []byte) (time.Duration, error) {
 					if time.Since(begin) >= tt.slowFor {
 						return time.Millisecond, nil

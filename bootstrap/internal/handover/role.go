@@ -47,7 +47,7 @@ func (r *Role) Announced(ctx context.Context, active bool) {
 
 // awaitSuccessor reports whether a peer became active in time. It cannot query the local Vault, which is blocked.
 func (r *Role) awaitSuccessor(ctx context.Context) bool {
-	ctx, cancel := context.WithDeadline(ctx, r.Control.State().StoppingSince.Add(Budget))
+	ctx, cancel := context.WithDeadline(ctx, r.Control.State().Process.StoppingSince.Add(Budget))
 	defer cancel()
 	stalled := time.NewTimer(holdTimeout)
 	defer stalled.Stop()

@@ -41,10 +41,10 @@ func TestOnlyAPlannedStepDownIsHeldUntilAPeerIsActive(t *testing.T) {
 			dir := control.Dir(t.TempDir())
 			synctest.Test(t, func(t *testing.T) {
 				_, err := dir.SetRole(c.active)
-				testutil.Must(t, errors.Join(err, dir.SetHandover(c.handover)))
 				if c.stopping {
 					supervisortest.BeginStop(t, dir)
 				}
+				testutil.Must(t, errors.Join(err, dir.SetHandover(c.handover, nil)))
 				successor := &standIn{}
 				elected := time.AfterFunc(c.election, func() {
 					successor.mu.Lock()

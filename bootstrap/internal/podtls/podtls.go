@@ -1,5 +1,5 @@
-// Package podtls serves HTTPS with the certificate of the pod, which is read
-// again when its file changes.
+// Package podtls serves HTTPS with the certificate of the pod, which is read again when its file changes, and verifies
+// that certificate for clients.
 package podtls
 
 import (
@@ -24,6 +24,8 @@ type Server struct {
 	CertFile, KeyFile string
 	What, Flag        string // the server's purpose and its address flag, for errors
 	Log               *slog.Logger
+	// Shared lets a later server take the port's connections from this one, and the reverse.
+	Shared bool
 }
 
 // Serve serves until ctx is done, finishes in-flight requests, and returns nil. A stopping Vault that loses a response
@@ -33,7 +35,7 @@ func (s Server) Serve(ctx context.Context, h http.Handler) error {
 	if _, err := pair.get(nil); err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", s.Address)
+	l, err := s.listen(ctx)
 	if err != nil {
 		return fmt.Errorf("listening for %s (change %s if the port is in use): %w", s.What, s.Flag, err)
 	}
@@ -62,6 +64,23 @@ func (s Server) Serve(ctx context.Context, h http.Handler) error {
 	}
 	<-ended
 	return nil
+}
+
+func (s Server) listen(ctx context.Context) (net.Listener, error) {
+	if !s.Shared {
+		return net.Listen("tcp", s.Address)
+	}
+	config := net.ListenConfig{Control: sharePort}
+	config.SetMultipathTCP(false) // its sockets do not support the filter
+	listener, err := config.Listen(ctx, "tcp", s.Address)
+	if err != nil {
+		return nil, err
+	}
+	socket, err := listener.(*net.TCPListener).SyscallConn()
+	if err == nil {
+		preferLaterListener(socket)
+	}
+	return listener, nil
 }
 
 // keyPair is a certificate in files that may be replaced at any time.

@@ -27,6 +27,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
@@ -35,7 +36,9 @@ type Provisioner struct {
 	Vault    *vault.Client
 	Ring     *keys.Ring
 	Policies map[string]string // name to HCL
-	Period   time.Duration     // of the tokens
+	// PolicyDir, if set, replaces Policies at each pass.
+	PolicyDir string
+	Period    time.Duration // of the tokens
 	// HandoverPeriod is the handover token's period, if longer than Period. That token and the unseal keys let
 	// break-glass recover a Vault that was down for longer than Period.
 	HandoverPeriod time.Duration
@@ -127,6 +130,12 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	}
 	if err := p.findPrefix(ctx, root.client, have); err != nil {
 		return Result{}, err
+	}
+	if p.PolicyDir != "" {
+		p.Policies, err = policies.Load(p.PolicyDir)
+		if err != nil {
+			return Result{}, err
+		}
 	}
 	var warn warnings
 	if root.client != nil {

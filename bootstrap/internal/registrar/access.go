@@ -22,8 +22,8 @@ import (
 type Access struct {
 	// Dir is mounted in Vault's container at the service account path.
 	Dir string
-	// Pair is the file with the registrar's certificate and key. Its volume must last as long as the pod and be
-	// private to the sidecar.
+	// Pair is the file with the registrar's certificate and key. It must last as long as the pod. The supervisor
+	// needs it in Dir, as registrar.pem, to stand in for a sidecar that is down.
 	Pair string
 }
 

@@ -44,9 +44,7 @@
 // # Trade-offs
 //
 // Vault now depends on its sidecar instead of the API server. While the registrar is down, connections are refused and
-// Vault retries after 0.5 s, 1 s, 2 s and so on, for 2.5 minutes in total. A Vault that changes state during a sidecar
-// restart can thus be blocked for twice as long as the restart; other Vaults are unaffected. A sidecar that starts up
-// to half a second after Vault costs half a second, so Vault's container should wait for the port. On pod shutdown the
-// sidecar must outlive Vault's final announcement that it is sealed (Memory.Drain). Otherwise Vault does not exit, and
-// is killed at the end of the grace period.
+// Vault retries after 0.5 s, 1 s, 2 s and so on, until the supervisor stands in; it publishes no labels. A sidecar that
+// starts up to half a second after Vault costs half a second, so Vault's container should wait for the port. On pod
+// shutdown the sidecar outlives Vault's final announcement that it is sealed (Memory.Drain).
 package registrar

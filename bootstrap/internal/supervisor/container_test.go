@@ -5,12 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"golang.org/x/sys/unix"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/deploy"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 )
 
 // fake is a container whose Vault only records its signals.
@@ -18,6 +20,7 @@ type fake struct {
 	container
 	*WithT
 	env     map[string]string
+	ca      *issuer.CA
 	signals []unix.Signal
 	log     strings.Builder
 	// connections are the pod's IPv4 sockets.
@@ -43,10 +46,29 @@ func newFake(t *testing.T) *fake {
 	f.Expect(err).NotTo(HaveOccurred())
 	f.write(configFile, string(config))
 	f.write(dataDir+"/vault.db", "data")
-	f.write(certificateFile, "first")
-	f.write(caFile, "first")
+	f.write(mountedConfig, string(config))
+	f.write(extraConfig, "")
+	f.ca = f.newCA()
+	f.write(caFile, string(f.ca.PEM()))
+	f.renew(f.ca, certificateFile, keyFile)
 	f.Expect(f.prepare(t.Context())).To(Succeed())
 	return f
+}
+
+func (f *fake) newCA() *issuer.CA {
+	ca, err := issuer.NewCA("test", 24*time.Hour)
+	f.Expect(err).NotTo(HaveOccurred())
+	return ca
+}
+
+// renew issues a certificate, writes the given files of it, and returns its key.
+func (f *fake) renew(ca *issuer.CA, files ...string) (key string) {
+	pair, err := ca.Server("vault", []string{"127.0.0.1"}, 24*time.Hour)
+	f.Expect(err).NotTo(HaveOccurred())
+	for _, file := range files {
+		f.write(file, string(map[string][]byte{certificateFile: pair.Cert, keyFile: pair.Key, caFile: pair.CA}[file]))
+	}
+	return string(pair.Key)
 }
 
 func (f *fake) write(file, content string) {

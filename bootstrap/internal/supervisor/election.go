@@ -26,6 +26,9 @@ const (
 	slot, slots = 30 * time.Millisecond, 3
 	// cycles covers a last contact that was later than the last one seen: a crash closes the connections.
 	cycles = 4
+	// giveWay is the delay while a peer has no sidecar. The follower that checks its timer first is refused by the other
+	// one and then votes for it, so the later one wins unless it has the shorter log.
+	giveWay = 400 * time.Millisecond
 )
 
 // follower is what the supervisor of a standby knows about its leader.
@@ -80,6 +83,9 @@ func (f *follower) poll() error {
 	err := f.setLeaderless(state, true)
 	if f.hadLeader {
 		f.hadLeader = false
+		if state.PeerAlone() {
+			timeout = timeout.Add(giveWay)
+		}
 		err = errors.Join(err, f.checkTimerAt(timeout, multiplier))
 	}
 	return err

@@ -43,7 +43,7 @@ func TestWhenAStandbyReloadsForAnElection(t *testing.T) {
 		},
 		"Vault is sealed":   {change: func(f *fake) { f.connections = nil }},
 		"Vault is active":   {change: func(f *fake) { f.setRole(true) }, silent: true},
-		"Vault is stopping": {change: func(f *fake) { f.update(func(s *control.State) { s.StoppingSince = time.Now() }) }, silent: true},
+		"Vault is stopping": {change: func(f *fake) { f.update(func(s *control.State) { s.Process.StoppingSince = time.Now() }) }, silent: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -91,6 +91,19 @@ func TestTheTimeoutIsRestoredWhenItExpiresAndIsNeverShortened(t *testing.T) {
 			f.Expect(restored[0].Sub(restored[0].Truncate(slot*slots))).To(Equal(slot), "the slot of vault-1")
 		})
 	}
+}
+
+func TestAPeerWithoutItsSidecarChecksItsTimerFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(t)
+		var reloads []time.Time
+		f.kill = func(int, unix.Signal) error { reloads = append(reloads, time.Now()); return nil }
+		f.Expect(f.control.SetPeerAlone()).To(Succeed())
+		f.connections = []socket{raftListener, fromLeader}
+		silentFrom := time.Now().Add(time.Second)
+		f.follow(&follower{container: f.container}, time.Minute, silentFrom)
+		f.Expect(reloads[1]).To(BeTemporally("~", silentFrom.Add(time.Second+giveWay+slot*slots/2), slot*slots/2))
+	})
 }
 
 func TestTheKernelReportsTheLastContact(t *testing.T) {

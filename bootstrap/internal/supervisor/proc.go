@@ -20,33 +20,50 @@ const (
 	closed
 )
 
-// port does not connect, because Vault and the sidecar would log each connection as a failed TLS handshake.
 func (c container) port(number int) portState {
+	n, known := c.listeners(number)
+	switch {
+	case !known:
+		return unknown
+	case n == 0:
+		return closed
+	}
+	return listening
+}
+
+// listeners counts the sockets that listen on a port. It does not connect, because Vault and the sidecar would log each
+// connection as a failed TLS handshake.
+func (c container) listeners(port int) (n int, known bool) {
 	table, err := os.Open(c.path("/proc/net/tcp"))
 	if err != nil {
-		return unknown
+		return 0, false
 	}
 	defer table.Close()
-	listener := fmt.Sprintf(":%04X 00000000:0000 0A", number)
+	const listens = " 00000000:0000 0A"
+	wanted := fmt.Sprintf(":%04X%s", port, listens)
 	lines := bufio.NewScanner(table)
-	for lines.Scan() {
-		if strings.Contains(lines.Text(), listener) {
-			return listening
+	lines.Scan() // the heading
+	// The kernel lists the listeners first, and a busy Vault has thousands of connections.
+	for lines.Scan() && strings.Contains(lines.Text(), listens) {
+		if strings.Contains(lines.Text(), wanted) {
+			n++
 		}
 	}
-	if lines.Err() != nil {
-		return unknown
-	}
-	return closed
+	return n, lines.Err() == nil
 }
 
 // sidecarPort is the state of the registrar, which Vault takes for the API server.
 func (c container) sidecarPort() portState {
-	number, err := strconv.Atoi(c.getenv("KUBERNETES_SERVICE_PORT"))
-	if err != nil {
+	number, found := c.registrarPort()
+	if !found {
 		return unknown
 	}
 	return c.port(number)
+}
+
+func (c container) registrarPort() (number int, found bool) {
+	number, err := strconv.Atoi(c.getenv("KUBERNETES_SERVICE_PORT"))
+	return number, err == nil && c.getenv("KUBERNETES_SERVICE_HOST") == "127.0.0.1"
 }
 
 // memory returns Vault's anonymous memory and the container's limit, in bytes.

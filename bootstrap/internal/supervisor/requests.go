@@ -19,7 +19,7 @@ func (w *watcher) handle(request control.Request) (response control.Response) {
 		err = w.signal(unix.SIGTERM)
 	case control.Quit:
 		if time.Now().Before(request.Deadline) {
-			err = w.signal(unix.SIGQUIT)
+			err = w.stopIfRestartable(unix.SIGQUIT)
 		}
 	case control.QuitHung:
 		w.logf("Vault hangs as it seals itself, and is ended")

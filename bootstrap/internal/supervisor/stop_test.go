@@ -12,27 +12,30 @@ import (
 )
 
 func TestVaultWaitsForTheHandover(t *testing.T) {
-	const later = 410 * time.Millisecond
+	const soon, late = 410 * time.Millisecond, 20 * time.Second
 	for name, c := range map[string]struct {
-		first, then control.Handover
-		waits       time.Duration
-		stopping    bool
-		signals     []unix.Signal
+		active  bool
+		step    control.Handover
+		after   time.Duration
+		waits   time.Duration
+		signals []unix.Signal
 	}{
-		"handed over already":        {control.HandoverDone, control.HandoverDone, 0, true, nil},
-		"handed over meanwhile":      {control.HandoverBegun, control.HandoverDone, later, true, nil},
-		"no pod took over":           {control.HandoverBegun, control.HandoverStuck, later, true, signals(unix.SIGQUIT)},
-		"the sidecar is not stopped": {control.NoHandover, control.NoHandover, control.HookSkew, false, nil},
-		"the sidecar crashed":        {control.HandoverBegun, control.HandoverBegun, control.HandoverLimit, true, nil},
+		"a standby":                     {step: control.HandoverDone, after: soon, waits: soon},
+		"a standby without its sidecar": {after: soon, waits: control.HookSkew},
+		"the sidecar notices late":      {active: true, step: control.HandoverDone, after: late, waits: late},
+		"no pod took over":              {active: true, step: control.HandoverStuck, after: late, waits: late, signals: signals(unix.SIGQUIT)},
+		"the sidecar hangs":             {active: true, after: soon, waits: reloadTime + control.ActiveSkew},
+		"the sidecar crashed meanwhile": {active: true, step: control.HandoverBegun, after: soon, waits: reloadTime + control.HandoverLimit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f, began := newFake(t), time.Now()
-				f.update(func(s *control.State) { s.Handover = c.first })
-				defer time.AfterFunc(later, func() { f.update(func(s *control.State) { s.Handover = c.then }) }).Stop()
+				f.setRole(c.active)
+				f.write(configFile, "")                                                 // so that no reload is recorded
+				f.update(func(s *control.State) { s.Handover = control.HandoverStuck }) // of an earlier stop
+				defer time.AfterFunc(c.after, func() { f.Expect(f.control.SetHandover(c.step, nil)).To(Succeed()) }).Stop()
 				f.Expect(f.stop(t.Context())).To(Succeed())
 				f.Expect(time.Since(began)).To(BeNumerically("~", c.waits, 25*time.Millisecond))
-				f.Expect(f.control.StopBegun()).To(Equal(c.stopping))
 				f.Expect(f.signals).To(Equal(c.signals))
 			})
 		})

@@ -1,5 +1,5 @@
 // Package supervisor does the work in Vault's container that the sidecar cannot do from its own: it changes Vault's data
-// before Vault starts, signals Vault, hastens an election, and takes over if the sidecar is down. Package control is
+// before Vault starts, signals Vault, hastens an election, and gives up leadership if the sidecar is down. Package control is
 // their protocol.
 //
 // An init container copies the program into the pod, so that it runs in the unmodified Vault image. Its commands are:
@@ -30,6 +30,9 @@ const (
 	vaultProgram    = "/bin/vault"
 	dataDir         = "/vault/data"
 	certificateFile = "/vault/tls/tls.crt"
+	keyFile         = "/vault/tls/tls.key"
+	mountedConfig   = "/vault/config/vault.hcl"
+	extraConfig     = "/vault/config/extra.hcl"
 	caFile          = "/vault/tls/ca.crt"
 	auditFile       = "/vault/audit/audit.log"
 	// configFile is the copy of the configuration that Vault loads.
@@ -90,7 +93,7 @@ func (c container) signal(signal unix.Signal) error {
 	return c.kill(pid, signal)
 }
 
-// askVault decodes the output of Vault's own client, which keeps TLS out of this program.
+// askVault decodes the output of Vault's own client.
 func (c container) askVault(ctx context.Context, into any, args ...string) error {
 	command := exec.CommandContext(ctx, c.path(vaultProgram), args...)
 	command.Env = append(os.Environ(), "VAULT_CLIENT_TIMEOUT=2", "VAULT_MAX_RETRIES=0")

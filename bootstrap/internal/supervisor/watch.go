@@ -30,12 +30,6 @@ type watcher struct {
 	listened     bool
 	closedRounds int
 	draining     bool
-	// aloneRounds counts the rounds in which Vault was active without its sidecar.
-	aloneRounds int
-	// hostsTouched is the sidecar's last heartbeat.
-	hostsTouched     time.Time
-	hasHeartbeat     bool
-	missedHeartbeats int
 }
 
 func (c container) newWatcher() *watcher {
@@ -53,6 +47,7 @@ func (c container) run(ctx context.Context) error {
 	defer listener.Close()
 	go c.limitAuditFiles()
 	go c.followLeader()
+	go c.watchSidecar(ctx)
 	for time.Sleep(roundInterval); !errors.Is(c.signal(0), unix.ESRCH); time.Sleep(roundInterval) {
 		err := w.round(ctx)
 		if err != nil {
@@ -67,8 +62,7 @@ func (w *watcher) round(ctx context.Context) error {
 	return errors.Join(
 		w.endHungShutdown(),
 		w.drain(w.control.State().Process),
-		w.watchHeartbeat(),
-		w.yieldWithoutSidecar(ctx),
+		w.publishStartError(),
 		w.reloadCertificate(),
 		w.restartForNewCA(ctx),
 	)
@@ -107,10 +101,14 @@ func (w *watcher) drain(process control.Process) error {
 	return err
 }
 
-// reloadCertificate relies on the kubelet, which replaces the certificate and its key atomically.
+// reloadCertificate waits until the key and the CA fit a new certificate.
 func (w *watcher) reloadCertificate() error {
 	current := w.read(certificateFile)
-	if current == "" || current == w.certificate {
+	if current == w.certificate && w.certificate != "" {
+		return nil
+	}
+	if w.checkCertificate() != nil {
+		w.certificate = "" // another SIGHUP may load this one, so even the previous one needs a reload
 		return nil
 	}
 	w.logf("the certificate is a new one, Vault reads it again")
@@ -122,7 +120,7 @@ func (w *watcher) reloadCertificate() error {
 // starts.
 func (w *watcher) restartForNewCA(ctx context.Context) error {
 	current := w.read(caFile)
-	if current == "" || current == w.ca {
+	if current == w.ca || w.checkStart() != nil {
 		return nil
 	}
 	var status struct{ Initialized bool }

@@ -15,6 +15,7 @@ import (
 // Lines of /proc/net/tcp.
 const (
 	sockets        = "/proc/net/tcp"
+	heading        = "  sl  local_address rem_address   st\n"
 	vaultListens   = "   0: 00000000:2008 00000000:0000 0A 00000000:00000000 00:00000000 00000000   100\n"
 	sidecarListens = "   3: 0100007F:2013 00000000:0000 0A 00000000:00000000 00:00000000 00000000   100\n"
 	servesAClient  = "   2: 0100007F:2008 0100007F:C001 01 00000000:00000000 00:00000000 00000000   100\n"
@@ -23,58 +24,39 @@ const (
 // fakeStatus is a Vault client that prints the file named after the host, or the response of a healthy pod.
 const fakeStatus = `#!/bin/sh
 cd "${0%/*}"; host="$*"; host=${host#*//}
-cat "${host%%[: ]*}" 2>/dev/null || echo '{"initialized": true, "available": true, "fastDisk": true, "reachesRaft": true}'
+cat "${host%%[: ]*}" 2>/dev/null || echo '{"initialized": true}'
 `
 
 func TestWhenTheWatcherSignalsVault(t *testing.T) {
 	const never = 0
-	dropSidecar := func(f *fake) { f.write(sockets, vaultListens+servesAClient) }
-	closePort := func(f *fake) { f.write(sockets, servesAClient+sidecarListens) }
-	lead := func(followers ...socket) func(*fake) { return func(f *fake) { f.connections = followers } }
-	first, second := socket{remotePort: 8201, remoteIP: "10.0.0.1"}, socket{remotePort: 8201, remoteIP: "10.0.0.2"}
-	silent := socket{remotePort: 8201, remoteIP: "10.0.0.2", idle: time.Second}
-	activate := lead(first, second)
-	// The sidecar's heartbeat is the time of the hosts file.
-	touch := func(f *fake) {
-		f.write("/etc/hosts", "")
-		f.Expect(os.Chtimes(f.path("/etc/hosts"), time.Time{}, time.Now())).To(Succeed())
-		time.Sleep(time.Second)
-	}
+	closePort := func(f *fake) { f.write(sockets, heading+sidecarListens+servesAClient) }
+	renew := func(files ...string) func(*fake) { return func(f *fake) { f.renew(f.ca, files...) } }
+	replaceCA := func(files ...string) func(*fake) { return func(f *fake) { f.renew(f.newCA(), files...) } }
+	var nextKey string
+	halfRenew := func(f *fake) { nextKey = f.renew(f.ca, certificateFile) }
+	completePair := func(f *fake) { f.write(keyFile, nextKey) }
+	addCA := func(f *fake) { f.write(caFile, f.read(caFile)+string(f.newCA().PEM())) }
 	writes := func(file, content string) func(*fake) { return func(f *fake) { f.write(file, content) } }
+	empty := writes("/bin/local", `{"initialized": false}`)
 	for name, c := range map[string]struct {
 		before, inRound2 []func(*fake)
 		want             []unix.Signal
 		inRound          int
 	}{
-		"Vault serves":                    {inRound: never},
-		"Vault has closed its port":       {inRound2: steps(closePort), want: signals(unix.SIGQUIT), inRound: 7},
-		"Vault has not listened yet":      {before: steps(closePort), inRound: never},
-		"an active Vault has its sidecar": {inRound2: steps(activate), inRound: never},
-		"a standby has no sidecar":        {inRound2: steps(dropSidecar, lead(first)), inRound: never},
-		"the sockets cannot be read": {
-			inRound2: steps(activate, func(f *fake) { f.Expect(os.Remove(f.path(sockets))).To(Succeed()) }), inRound: never,
-		},
-		"an active Vault has no sidecar": {
-			inRound2: steps(activate, dropSidecar), want: signals(unix.SIGTERM, unix.SIGQUIT), inRound: 4,
-		},
-		"a follower does not respond": {inRound2: steps(dropSidecar, lead(first, silent)), inRound: never},
-		"the followers cannot reach each other": {
-			inRound2: steps(activate, dropSidecar, writes("/bin/10.0.0.2", `{"available": true, "fastDisk": true}`)), inRound: never,
-		},
-		"a follower has no sidecar either": {inRound2: steps(activate, dropSidecar, writes("/bin/10.0.0.1", "")), inRound: never},
-		"two connections to one follower":  {inRound2: steps(dropSidecar, lead(first, first)), inRound: never},
-		"the sidecar of an active Vault hangs": {
-			before: steps(activate, touch), inRound2: steps(touch), want: signals(unix.SIGTERM, unix.SIGQUIT), inRound: 8,
-		},
-		"a sidecar without a heartbeat": {before: steps(activate, touch), inRound: never},
-		"a new certificate":             {inRound2: steps(writes(certificateFile, "next")), want: signals(unix.SIGHUP), inRound: 2},
+		"Vault serves":               {inRound: never},
+		"Vault has closed its port":  {inRound2: steps(closePort), want: signals(unix.SIGQUIT), inRound: 7},
+		"Vault has not listened yet": {before: steps(closePort), inRound: never},
+		"a new certificate":          {inRound2: steps(renew(certificateFile, keyFile)), want: signals(unix.SIGHUP), inRound: 2},
 		"a certificate that changed while Vault started": {
-			before: steps(writes(certificateFile, "next")), want: signals(unix.SIGHUP), inRound: 1,
+			before: steps(renew(certificateFile, keyFile)), want: signals(unix.SIGHUP), inRound: 1,
 		},
-		"a new CA": {inRound2: steps(writes(caFile, "next")), inRound: never},
-		"a new CA for an empty Vault": {
-			inRound2: steps(writes(caFile, "next"), writes("/bin/local", `{"initialized": false}`)),
-			want:     signals(unix.SIGTERM), inRound: 2,
+		"the key completes the pair":  {before: steps(halfRenew), inRound2: steps(completePair), want: signals(unix.SIGHUP), inRound: 2},
+		"a pair without its CA":       {inRound2: steps(replaceCA(certificateFile, keyFile)), inRound: never},
+		"a pair with its CA":          {inRound2: steps(replaceCA(certificateFile, keyFile, caFile)), want: signals(unix.SIGHUP), inRound: 2},
+		"a new CA":                    {inRound2: steps(addCA), inRound: never},
+		"a new CA for an empty Vault": {inRound2: steps(addCA, empty), want: signals(unix.SIGTERM), inRound: 2},
+		"a new CA for an empty Vault that could not start": {
+			inRound2: steps(addCA, empty, writes(extraConfig, "telemetry {")), inRound: never,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -82,7 +64,7 @@ func TestWhenTheWatcherSignalsVault(t *testing.T) {
 				f := newFake(t)
 				f.env["VAULT_ADDR"] = "https://local"
 				f.write(vaultProgram, fakeStatus)
-				f.write(sockets, vaultListens+servesAClient+sidecarListens)
+				f.write(sockets, heading+vaultListens+sidecarListens+servesAClient)
 				changes, signaled := map[int][]func(*fake){1: c.before, 2: c.inRound2}, never
 				w := f.newWatcher()
 				for round := 1; round <= 12 && signaled == never; round++ {
@@ -120,21 +102,32 @@ func TestAFormerLeaderClosesConnectionsForAWhile(t *testing.T) {
 	})
 }
 
-func TestHostsEntriesEndWithTheSidecar(t *testing.T) {
-	const (
-		kubelet = "# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n"
-		sidecar = "# Vault peers, maintained by the bootstrap sidecar\n10.0.1.2\tvault-1.vault-internal\n"
-	)
-	f := newFake(t)
-	f.write("/etc/hosts", kubelet+sidecar)
-	w := f.newWatcher()
-	for second := range int64(3) {
-		f.Expect(os.Chtimes(f.path("/etc/hosts"), time.Time{}, time.Unix(second+1, 0))).To(Succeed())
-		f.Expect(w.round(t.Context())).To(Succeed())
+func TestAVaultThatCouldNotStartIsNotStopped(t *testing.T) {
+	for _, file := range []string{certificateFile, keyFile, caFile, mountedConfig, extraConfig} {
+		for name, spoil := range map[string]func(*fake){
+			"removed": func(f *fake) { f.Expect(os.Remove(f.path(file))).To(Succeed()) },
+			"emptied": func(f *fake) { f.write(file, "") },
+			"damaged": func(f *fake) { f.write(file, "not { valid") },
+		} {
+			if file == extraConfig && name == "emptied" {
+				continue // its default
+			}
+			t.Run(file+" "+name, func(t *testing.T) {
+				f := newFake(t)
+				w, original := f.newWatcher(), f.read(file)
+				spoil(f)
+				f.Expect(w.round(t.Context())).To(Succeed())
+				f.Expect(f.control.State().Process.StartError).To(ContainSubstring(file))
+				response := w.handle(control.Request{Action: control.Quit, Deadline: time.Now().Add(time.Minute)})
+				f.Expect(response.Error).To(ContainSubstring(file))
+				f.Expect(f.signals).To(BeEmpty())
+
+				f.write(file, original)
+				f.Expect(w.round(t.Context())).To(Succeed())
+				f.Expect(f.control.State().Process.StartError).To(BeEmpty())
+			})
+		}
 	}
-	f.Expect(f.read("/etc/hosts")).To(Equal(kubelet + sidecar))
-	f.Expect(w.round(t.Context())).To(Succeed())
-	f.Expect(f.read("/etc/hosts")).To(Equal(kubelet))
 }
 
 func TestRequestsOfTheSidecar(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/podtls"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
@@ -58,7 +59,7 @@ func New(addr, caFile, serverName string) (*Client, error) {
 // certificate.
 func (c *Client) Fresh() (*Client, error) { return c.at.client(false) }
 
-// NewPeer returns a client for another Vault pod. Use it only for status queries.
+// NewPeer returns a client for another Vault pod. Send it no key.
 func NewPeer(addr, caFile string) (*Client, error) {
 	u, err := url.Parse(addr)
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" {
@@ -135,11 +136,11 @@ func (e endpoint) handshake(ctx context.Context, raw net.Conn) (*tls.Conn, error
 	if err != nil {
 		return nil, fmt.Errorf("reading Vault's CA: %w", err)
 	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
+	config, err := podtls.Trust(pem, e.serverName)
+	if err != nil {
 		return nil, fmt.Errorf("no certificate in Vault's CA file %s", e.caFile)
 	}
-	conn := tls.Client(raw, &tls.Config{RootCAs: pool, ServerName: e.serverName, MinVersion: tls.VersionTLS12})
+	conn := tls.Client(raw, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("TLS handshake with Vault as %q, verified against %s: %w", e.serverName, e.caFile, err)
 	}

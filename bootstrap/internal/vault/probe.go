@@ -17,6 +17,9 @@ func (c *Client) Sidecar(port string) (*Client, error) {
 	return NewPeer("https://"+net.JoinHostPort(c.at.serverName, port), c.at.caFile)
 }
 
+// Address returns the URL of the client's server.
+func (c *Client) Address() string { return c.at.addr }
+
 // LostConnections opens n connections to a peer at once, and returns its IP address and how many were not established in
 // time. The kernel establishes a connection, so the result does not depend on how busy Vault is. If the peer's name
 // cannot be resolved, the address is empty and all connections count as lost.

@@ -183,6 +183,10 @@ spec:
             # volume.
             - name: TMPDIR
               value: /vault/data/tmp
+            # Vault 2.2 writes its goroutines to a file when it stops. In TMPDIR, a stalled disk
+            # would delay that.
+            - name: VAULT_STACKTRACE_FILE_PATH
+              value: /tmp
             - name: MEMORY_LIMIT
               valueFrom:
                 resourceFieldRef:
@@ -199,7 +203,7 @@ spec:
               memory: 4Gi
             limits:
               memory: 4Gi
-          # Vault receives SIGTERM only after the sidecar's concurrent hook has made another pod
+          # Vault receives SIGTERM only after the sidecar has made another pod
           # active. While this Vault can still vote, an election takes well under a second; after
           # SIGTERM it closes its Raft listener, and an election can take three.
           lifecycle:
@@ -299,6 +303,9 @@ spec:
               value: https://127.0.0.1:8200
             - name: VAULT_CA
               value: /vault/tls/ca.crt
+            # The sidecar and its commands read the last valid version of each mounted file from here.
+            - name: LAST_GOOD_DIR
+              value: /tmp/last-good
             - name: CUSTODY_CA
               value: /etc/custody/ca.crt
             - name: CUSTODY_TOKEN_FILE
@@ -315,11 +322,11 @@ spec:
             - name: REGISTRAR_LISTEN
               value: 127.0.0.1:8211
             # The certificate with which Vault verifies that listener, and a copy that includes the
-            # key.
+            # key, with which the supervisor stands in for a sidecar that is down.
             - name: REGISTRAR_ACCESS
               value: /run/registrar
             - name: REGISTRAR_PAIR
-              value: /tmp/registrar.pem
+              value: /run/registrar/registrar.pem
             # Used to read this pod's hold annotation, label the Vault pods, and restart this pod.
             - name: KUBE_TOKEN_FILE
               value: /var/run/secrets/kubernetes.io/serviceaccount/token
@@ -368,8 +375,8 @@ spec:
               memory: 32Mi
             limits:
               memory: 128Mi
-          # Transfers leadership if this pod is active, then releases Vault's hook. If that fails,
-          # the kubelet's event shows the cause and Vault stops anyway.
+          # Keeps the sidecar running while it transfers leadership, which Vault's hook triggers. If
+          # that fails, the kubelet's event shows the cause and Vault stops anyway.
           lifecycle:
             preStop:
               exec:
@@ -379,7 +386,7 @@ spec:
           # and not be degraded, because evicting another pod would otherwise block writes.
           # Each probe queries Vault directly, so key store or provisioning errors do not remove the
           # pod from the Services. A crash-looping sidecar does, like any stopped container, and
-          # the supervisor then stops an active Vault. Ten consecutive failures allow ample time for the
+          # an active Vault then steps down. Ten consecutive failures allow ample time for the
           # sidecar to re-exec (0.1 s) or for a busy node; the probe above detects a sealed Vault
           # sooner. The period is one second so that it does not delay startup.
           readinessProbe:
