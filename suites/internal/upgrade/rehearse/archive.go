@@ -133,7 +133,7 @@ func (a *Archive) openWith(o *original) error {
 	case len(o.unseal) < o.threshold:
 		return fmt.Errorf("it requires %d unseal keys, and got %d: add the others to the keys file, one on each line",
 			o.threshold, len(o.unseal))
-	case a.source == nil && len(a.seal.RootKey.Sealed) > 0: // a Vault initialized before 1.3 stores no root key
+	case a.source == nil && len(a.seal.Keys.RootKey().Sealed) > 0: // a Vault initialized before 1.3 stores no root key
 		var err error
 		a.source, err = migration.Inspect(a.data, o.unseal)
 		if errors.Is(err, migration.ErrKeys) { // the copy decides about any other error
