@@ -28,6 +28,9 @@ const (
 	revokeEvery = time.Second
 )
 
+// ErrRawAudit means that no root token was generated, because Vault would have logged the keys.
+var ErrRawAudit = errors.New("an audit device has log_raw, and would log the unseal keys in plaintext")
+
 // WithRoot calls do with an admin client of the active pod. The client uses the admin token if there is one,
 // otherwise a token from [Target.BreakGlass]. It returns [ErrNoPrivilege] if neither is available, or if Vault denies
 // a request with the admin token.
@@ -43,7 +46,7 @@ func (t *Target) WithRoot(ctx context.Context, do func(context.Context, *api.Cli
 
 // BreakGlass generates a root token with the unseal keys from the target file or the key store, and calls do with a
 // client of the active pod that uses it. The token has a TTL and is always revoked when do returns. It returns
-// [ErrNoPrivilege] if the keys cannot be read or Vault rejects them.
+// [ErrNoPrivilege] if the keys cannot be read or Vault rejects them, and also [ErrRawAudit] if it must not send them.
 func (t *Target) BreakGlass(ctx context.Context, do func(context.Context, *api.Client) error) error {
 	shares, err := t.shares(ctx)
 	if err != nil {
@@ -55,6 +58,8 @@ func (t *Target) BreakGlass(ctx context.Context, do func(context.Context, *api.C
 	}
 	defer clear(starter)
 	r := rootAccess{reach: t.ActiveClient, shares: shares, starter: starter}
+	r.lister, _ = t.ProvisionerToken(ctx) // key holders may have no token
+	defer clear(r.lister)
 	return r.use(ctx, do)
 }
 
@@ -108,6 +113,7 @@ type rootAccess struct {
 	reach   reach
 	shares  ceremony.Shares
 	starter []byte // the token that starts the ceremony; may be nil
+	lister  []byte // a token that may be able to list the audit devices; may be nil
 }
 
 func (r rootAccess) use(ctx context.Context, do func(context.Context, *api.Client) error) (err error) {
@@ -116,6 +122,10 @@ func (r rootAccess) use(ctx context.Context, do func(context.Context, *api.Clien
 		return err
 	}
 	defer done()
+	err = r.refuseRawAudit(ctx, client)
+	if err != nil {
+		return err
+	}
 	token, err := r.make(ctx, client)
 	if err != nil {
 		return err
@@ -124,6 +134,25 @@ func (r rootAccess) use(ctx context.Context, do func(context.Context, *api.Clien
 	defer func() { err = errors.Join(err, r.revoke(ctx, token)) }()
 	client.SetToken(string(token))
 	return do(ctx, client)
+}
+
+// refuseRawAudit passes if no token may list the audit devices, because the keys are then the only way to get one.
+func (r rootAccess) refuseRawAudit(ctx context.Context, client *api.Client) error {
+	if len(r.lister) == 0 {
+		return nil
+	}
+	client.SetToken(string(r.lister))
+	defer client.ClearToken()
+	devices, err := client.Sys().ListAuditWithContext(ctx)
+	if err != nil && !vaultclient.Forbidden(err) {
+		return fmt.Errorf("listing the audit devices before sending the unseal keys: %w", err)
+	}
+	for path, device := range devices {
+		if vaultclient.LogsRaw(device.Options) {
+			return fmt.Errorf("%w: %w: run `vault audit disable %s`", ErrNoPrivilege, ErrRawAudit, path)
+		}
+	}
+	return nil
 }
 
 // make returns a root token with a TTL. The token from the ceremony has none, so it only creates that token and is

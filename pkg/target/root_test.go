@@ -139,6 +139,14 @@ func TestAdminTokenIsUsedDirectly(t *testing.T) {
 	}
 }
 
+func TestKeysAreNotSentToARawAuditDevice(t *testing.T) {
+	to, asked := answering(t, map[string]string{"/v1/sys/audit": `{"data":{"raw/":{"options":{"log_raw":"true"}}}}`})
+	err := rootAccess{reach: to, lister: []byte("hvs.provisioner")}.use(t.Context(), nil)
+	if !errors.Is(err, ErrRawAudit) || len(*asked) != 1 {
+		t.Errorf("error %v after the requests %q, want a refusal after the first", err, *asked)
+	}
+}
+
 func TestGrants(t *testing.T) {
 	for have, want := range map[string]error{
 		`["root"]`: nil, `["update","sudo","read"]`: nil,

@@ -53,7 +53,7 @@ var _ = conformance.Assert(boot10, conformance.Conformance, func(ctx ginkgo.Spec
 	switch {
 	case errors.Is(err, custody.ErrDenied):
 		return r.Skip("the runner is not allowed to read the unseal keys in the key store: %v", err)
-	case errors.Is(err, custody.ErrUnavailable), errors.Is(err, ceremony.ErrBusy):
+	case errors.Is(err, custody.ErrUnavailable), errors.Is(err, ceremony.ErrBusy), errors.Is(err, target.ErrRawAudit):
 		return r.ObservationError(err)
 	case err != nil:
 		return breakGlassFailed(err)

@@ -79,6 +79,9 @@ var _ = conformance.Assert(ops02, conformance.Conformance, func(ctx ginkgo.SpecC
 			g.Expect(found).To(containOnlyHashedSecrets(r, canary))
 		})
 	})
+	if errors.Is(err, target.ErrRawAudit) {
+		return errors.New(err.Error()) // this is the finding, so it must not count as a missing permission
+	}
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return r.Inconclusive("cannot read sys/audit: %w", err)
 	}
