@@ -166,12 +166,8 @@ func (l *lostRegionTest) recover(t *testing.T) {
 	empty := l.await("unable to read the claim", settle, explains("uninitialised", r.Ring.ClaimID(), "unavailable"))
 	g.Expect(empty.Initialised).To(BeFalse())
 
-	more := []string{"-supersede", snapshot.Named(l.firstSnapshot()).Cluster}
-	if !l.liveTokens { // the release's snapshots are from an earlier version of Vault
-		g.Expect(l.restoreLatest(t, more...)).To(MatchError(restore.ErrVersion))
-		more = append(more, "-upgrade")
-	}
-	must(t, l.restoreLatest(t, more...))
+	// A release's snapshots can be from an earlier version of Vault.
+	must(t, l.restoreLatest(t, "-supersede", snapshot.Named(l.firstSnapshot()).Cluster, "-upgrade"))
 	l.requireServing(t)
 	l.restartVault()
 	l.requireServing(t)

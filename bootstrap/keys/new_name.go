@@ -25,7 +25,7 @@ func (u User) Unrecorded(h History) bool {
 
 // Predecessors returns the deployments that the data must ask before it is unsealed.
 func (u User) Predecessors(h History) []string {
-	if u.Served == "" || u.Renamed || u.TakingOver || !u.governs(h) || !u.Standing(h).MayWrite() {
+	if u.Served == "" || u.Renamed || u.TakingOver(h) || !u.governs(h) || !u.Standing(h).MayWrite() {
 		return nil
 	}
 	r := h.roster()

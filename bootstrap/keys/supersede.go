@@ -133,16 +133,32 @@ func (u User) Supersede(ctx context.Context, request Request) (stopped []string,
 		return nil, err
 	}
 	rivals, gaps := h.roster().rivals(u.deployment()), 0
+	if by := u.overtakenBy(h, request); by != "" {
+		return nil, refusal(by, "has taken over since", rivals)
+	}
 	for _, s := range h {
-		if s.Event == Superseding && rivals.get(s.Deployment()).Found() && request.precedes(s) {
-			return nil, refusal(s.Deployment(), "has taken over since", rivals)
-		}
 		if !s.Found() {
 			gaps++
 		}
 	}
 	return rivals.names(), u.sign(ctx, Claim{Event: Superseding, Restored: true, FromSnapshot: request.Restore,
 		At: request.At, Supersedes: named, Gaps: gaps})
+}
+
+// TakingOver reports whether the user's pending request lets its Vault serve, whatever the history says.
+func (u User) TakingOver(h History) bool {
+	return u.Pending != nil && u.overtakenBy(h, *u.Pending) == ""
+}
+
+// overtakenBy returns a deployment that may serve because it has taken over after a request, or "".
+func (u User) overtakenBy(h History, request Request) string {
+	rivals := h.roster().rivals(u.deployment())
+	for _, s := range h {
+		if s.Event == Superseding && rivals.get(s.Deployment()).Found() && request.precedes(s) {
+			return s.Deployment()
+		}
+	}
+	return ""
 }
 
 // precedes reports whether the operator made the request before a signature.

@@ -22,8 +22,8 @@ type User struct {
 	Renamed bool
 	// Noted is the supersession that this data last read. It holds even if the claim has lost it.
 	Noted Supersession
-	// TakingOver means that an operator has named the Vaults that this one replaces, which the claim does not show yet.
-	TakingOver bool
+	// Pending is a request that names the Vaults that this one replaces, and that the claim does not show yet.
+	Pending *Request
 }
 
 // ErrReadOnly means that a Vault must not change the key store or the snapshots.
@@ -86,7 +86,7 @@ func (u User) Supersession(h History) Supersession {
 	r := h.roster()
 	own, served := r.get(u.deployment()), r.get(u.Served)
 	switch {
-	case u.TakingOver:
+	case u.TakingOver(h):
 		return Supersession{}
 	case !u.governs(h), u.returned(r):
 	case own.stopped.By != "" && !own.removed:

@@ -81,7 +81,8 @@ func (c Catalog) Latest() (choices [][]Found) {
 		switch {
 		case len(current) == 0: // the Vault that may serve has taken no snapshot
 			current = []Found{newest}
-		case own == 0, own > 0 && len(c.History) > 0: // without the claim, a newer one may be from its successor
+		case own == 0, own > 0 && c.History.Author(vaultOf(newest.Cluster)) != "":
+			// Without the start of the claim, a newer snapshot may be from this deployment too, or from its successor.
 			current = current[own : own+1]
 		}
 		choices = append(choices, current)

@@ -11,7 +11,7 @@ func (r *restore) useKubernetes(c config, env func(string) (string, bool)) {
 	client, err := kube.New(kube.FromEnv(c.kubeToken, env))
 	r.user = c.User(r.ring, c.pod, client)
 	if err != nil {
-		r.log.Warn("not using the Kubernetes API, so no other Vault is superseded", "reason", err.Error())
+		r.unidentified = err
 		return
 	}
 	r.restart = client.Restart

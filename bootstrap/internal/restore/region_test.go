@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // The sidecar wipes an interrupted restore without the claim, and then does not initialize the empty Vault.
@@ -43,6 +45,10 @@ func TestAFailedRestoreSupersedesNothing(t *testing.T) {
 		must(t, err)
 		return history.Outdated(original, time.Now())
 	}
+
+	nameless := attempt(r, store, taken.Name)
+	nameless.unidentified = kube.ErrAbsent
+	testutil.WantError(t, "without the Kubernetes API", nameless.run(t.Context()), "--kube-token-file")
 
 	crashAt(t, named(), "restore-after-upload")
 	r.pods[0].await("empty-keys-exist")

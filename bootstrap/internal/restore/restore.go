@@ -35,29 +35,30 @@ const pollEvery = 50 * time.Millisecond
 
 // restore is one attempt.
 type restore struct {
-	vault     *vault.Client
-	peers     map[string]*vault.Client                    // by pod, without this one
-	gone      []string                                    // peers whose data is permanently lost
-	peerWait  time.Duration                               // how long each of the others may take to answer
-	answered  []string                                    // peers that reported being empty
-	restart   func(ctx context.Context, pod string) error // nil without the Kubernetes API
-	ring      *keys.Ring
-	keyStore  *custody.Client // the same as ring's
-	key       *kms.Key        // nil for a Shamir seal
-	user      keys.User
-	named     []string        // Vaults to supersede
-	claim     *takeover.Claim // nil until it is read
-	threshold int             // used if the snapshot does not specify one
-	dir       *storage.Dir
-	store     objectstore.Store
-	name      string // of the snapshot, or latest
-	byURL     bool   // the store is not that of --snapshot-url
-	upgrade   bool   // accept an earlier version of Vault
-	discard   bool   // discard data loaded by an earlier restore
-	log       *slog.Logger
-	progress  progress
-	unlock    func()              // ends the lock on the storage
-	hit       func(moment string) // failpoint hook for crash tests
+	vault        *vault.Client
+	peers        map[string]*vault.Client                    // by pod, without this one
+	gone         []string                                    // peers whose data is permanently lost
+	peerWait     time.Duration                               // how long each of the others may take to answer
+	answered     []string                                    // peers that reported being empty
+	restart      func(ctx context.Context, pod string) error // nil without the Kubernetes API
+	ring         *keys.Ring
+	keyStore     *custody.Client // the same as ring's
+	key          *kms.Key        // nil for a Shamir seal
+	user         keys.User
+	unidentified error           // why user has no name
+	named        []string        // Vaults to supersede
+	claim        *takeover.Claim // nil until it is read
+	threshold    int             // used if the snapshot does not specify one
+	dir          *storage.Dir
+	store        objectstore.Store
+	name         string // of the snapshot, or latest
+	byURL        bool   // the store is not that of --snapshot-url
+	upgrade      bool   // accept an earlier version of Vault
+	discard      bool   // discard data loaded by an earlier restore
+	log          *slog.Logger
+	progress     progress
+	unlock       func()              // ends the lock on the storage
+	hit          func(moment string) // failpoint hook for crash tests
 }
 
 // sealMethod contains the steps of a restore that depend on Vault's seal.

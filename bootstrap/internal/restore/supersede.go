@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -24,6 +25,9 @@ func (r *restore) supersedes() bool { return !r.user.Copy && r.user.Holder != ""
 
 // checkEarly saves the download if the request omits a name that the claim has.
 func (r *restore) checkEarly(ctx context.Context) error {
+	if r.unidentified != nil && !r.user.Copy {
+		return r.checkUnidentified(ctx)
+	}
 	if !r.supersedes() {
 		return nil
 	}
@@ -33,6 +37,17 @@ func (r *restore) checkEarly(ctx context.Context) error {
 	}
 	_, err := r.user.Check(claim.History, nil, keys.Request{Restore: true, Named: r.named})
 	return refused(err)
+}
+
+// checkUnidentified refuses a deployment without a name, which could serve next to another one without stopping it.
+// Outside Kubernetes, the claim has no names either.
+func (r *restore) checkUnidentified(ctx context.Context) error {
+	claim := r.readClaim(ctx)
+	if claim.Unread == nil && claim.History.Initial().Deployment() == "" {
+		return nil
+	}
+	return fmt.Errorf("nothing was restored: cannot determine whether this deployment replaces another Vault; mount its "+
+		"service account token, or set --kube-token-file: %w", errors.Join(r.unidentified, claim.Unread))
 }
 
 // beginTakeOver verifies that the restore names each Vault that it replaces.

@@ -28,7 +28,9 @@ func withNotes(user keys.User, dir *storage.Dir) keys.User {
 	user.Served = string(served)
 	user.Noted, _ = readNote[keys.Supersession](dir, storage.Superseded)
 	request, found := readRequest(dir, user)
-	user.TakingOver = found && len(request.Named) > 0
+	if found && len(request.Named) > 0 {
+		user.Pending = &request
+	}
 	return user
 }
 

@@ -32,11 +32,11 @@ func (w *Watcher) Admit(ctx context.Context, peerServes func(context.Context) bo
 	user, history, err := w.refresh(ctx)
 	_, state := w.current()
 	q, predecessors := state.Question, user.Predecessors(history)
-	if err != nil && (user.Moved() || q.Of != "") && !user.TakingOver {
+	if err != nil && (user.Moved() || q.Of != "") && user.Pending == nil {
 		predecessors = []string{cmp.Or(q.Of, user.Served)}
 	}
 	switch {
-	case err != nil && q.Answered && !user.TakingOver:
+	case err != nil && q.Answered && user.Pending == nil:
 	case len(predecessors) == 0 || state.SupersededBy != "" || peerServes(ctx):
 		q = Question{}
 	case q.Answered, q.Expired:

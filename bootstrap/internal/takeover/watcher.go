@@ -169,8 +169,8 @@ func (w *Watcher) read(ctx context.Context, reread bool) (keys.User, keys.Histor
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err != nil && user.TakingOver {
-		w.state.Standing = user.Standing(nil)
+	if err != nil && user.TakingOver(w.history) {
+		w.state.Standing = user.Standing(w.history)
 	}
 	if err != nil || began.Before(w.readAt) {
 		return user, history, err
