@@ -341,7 +341,7 @@ machine:
 
 NAME    ?=
 SETUPS  ?=
-RELEASE ?= fa104aa0
+RELEASE ?= fc38991a
 FLAVOR  ?= standard
 STEP    ?= cluster
 KEEP    ?= no

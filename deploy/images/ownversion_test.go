@@ -37,6 +37,7 @@ var imageReleases = []imageRelease{
 	{"f58192fb", "v0.9.0", "24c0ff6d336bbc137d067150af4fac4972ac4d00"},
 	{"86b15dfc", "v0.10.0", "14163e67ab83271003679c3cbe4ad62e089e5ef6"},
 	{"fa104aa0", "v0.11.0", "6d7ceb91c4c13ba4a8c716abb01e1be89f787510"},
+	{"fc38991a", "v0.12.0", "ad296910e583b78c2693ded94ce9bc7265546734"},
 }
 
 // ownSources lists the files and embedded directories below root that our images are built from.
