@@ -31,7 +31,7 @@
 #   spoils    the next row needs a new cluster
 #
 # Cases at the same position run together, so order them to spread the long ones. `go test ./fixtures/cmd/ci`
-# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 160 minutes.
+# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 185 minutes.
 #
 # prepare, cleanup and args can use the variables that E2E in the Makefile sets.
 
@@ -45,7 +45,7 @@
 
 - name: rotation
   purpose: A key rotation and its repeat survive a kill at every step, with both seals and both versions of Vault.
-  measured: 11.4 min # two of the four tests, which run in parallel, on a busy machine
+  measured: 11.4 min # two of the tests, which run in parallel, on a busy machine
   timeout: 50
   needs: nothing
   package: ./bootstrap
@@ -56,6 +56,19 @@
     - {estimate: 9, run: TestSweepOldVaultKMS}
     - {estimate: 9, run: TestSweepOldVaultShamir}
     - {estimate: 9, run: TestSweepKMS}
+    - {estimate: 5, run: TestSweepTornRekey}
+    - {estimate: 5, run: TestSweepOldVaultTornRekey}
+
+- name: robustness
+  purpose: Random operations, faults and mistakes lose no keys and no write, and stop no Vault without its name.
+  timeout: 50
+  needs: nothing
+  package: ./bootstrap/internal/robustness
+  run: TestRobustness
+  pause: true
+  prepare: eval "$(go run ./fixtures/cmd/images -test-programs bin/programs)"
+  cases:
+    - {estimate: 18, run: TestRobustness.*}
 
 - name: two-vaults
   purpose: A restore supersedes a Vault with Cloud KMS, and stops no running Vault after an outage of the key store.
@@ -63,7 +76,7 @@
   timeout: 10
   needs: nothing
   package: ./bootstrap
-  run: TestTwoVaults
+  run: TestTwoVaults|TestACloneWithCloudKMS
   prepare: eval "$(go run ./fixtures/cmd/images -test-programs bin/programs)"
 
 # The first cluster.
@@ -424,6 +437,7 @@
   timeout: 50
   needs: stack
   package: ./suites/internal/e2e/degraded
+  skip: TestSidecar
   cases:
     - {estimate: 5, run: TestDegradedActivePod/stalled-disk}
     - {estimate: 3, run: TestLossOfAPeerAfterAMove|TestEvictionAfterAMove}
@@ -437,6 +451,16 @@
     - {estimate: 5, run: TestDegradedActivePod/starved-cpu}
     - {estimate: 5, run: TestDegradedActivePod/slow-disk}
     - {estimate: 2.5, run: (TestFrozenSidecar.*|TestFullConnectionTable)}
+
+- name: sidecar
+  purpose: No bad mounted file fails a request. With one sidecar down, a crash of the leader costs at most 5 s.
+  timeout: 25
+  needs: stack
+  package: ./suites/internal/e2e/degraded
+  run: TestSidecar
+  cases:
+    - {estimate: 3, run: TestSidecarDownDuringACrash}
+    - {estimate: 7, run: TestSidecarSurvivesMountedFiles}
 
 # These use the running stack, and would otherwise create their own.
 - name: examples

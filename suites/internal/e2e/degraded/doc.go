@@ -2,6 +2,8 @@
 //
 //	make e2e NAME=degraded
 //
+// The row "sidecar" has the tests in which a mounted file is bad, or a sidecar is down during a crash.
+//
 // These flags in ARGS shorten a run:
 //
 //	--trials 3   trials of each fault in TestDegradedActivePod

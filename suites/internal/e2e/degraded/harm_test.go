@@ -190,7 +190,7 @@ func TestFrozenSidecarOfTheActivePod(t *testing.T) {
 	l.Expect(injection.Outage.Length()).To(BeNumerically("<", medianLimit/2))
 }
 
-// The stopped Vault would stay sealed, and the other two could not elect a leader.
+// A stopped Vault would stay sealed, and the other two could not elect a leader. After a step-down it still votes.
 func TestFrozenSidecarWhileTheStandbysAreCutOff(t *testing.T) {
 	l := startLoad(t)
 	cutOff := func(now faulttest.State) (fault.Fault, error) {
@@ -198,7 +198,12 @@ func TestFrozenSidecarWhileTheStandbysAreCutOff(t *testing.T) {
 		rule := fmt.Sprintf("INPUT -s %s -p tcp --dport %d -j DROP", both[1].Pod.Status.PodIP, raftPort)
 		return nodeFault("one-way", "network iptables -I "+rule+"; network iptables -S", "network iptables -D "+rule, both[0].Pod), nil
 	}
-	l.Expect(l.hold(measure.Overlap(cutOff, freezeSidecar), 18*time.Second).LeaderChanges).To(BeZero())
+	first := l.active()
+	injection := l.hold(measure.Overlap(cutOff, freezeSidecar), 18*time.Second, func() {
+		l.Expect(l.endpoints()).To(ConsistOf(Not(Equal(first))))
+	})
+	l.Expect(injection.Sealed).To(BeEmpty())
+	l.Expect(injection.Outage.Length()).To(BeNumerically("<", medianLimit/2))
 }
 
 // Heartbeats arrive, but no entry does.

@@ -22,8 +22,22 @@ first() {
   true
 }
 vault=$(first "$1") sidecar=$(first "$2")
-shim=$(sed -n 's/^PPid:[[:space:]]*//p' "/proc/$sidecar/status")
+shim=$(sed -n 's/^PPid:[[:space:]]*//p' "/proc/$sidecar/status" 2>/dev/null || true)
 network() { nsenter -t "$sidecar" -n "$@"; }
+`
+
+// repeat is a script that runs a command 20 times a second in the background, until stopRepeating or for two minutes.
+// The command must not contain single quotes.
+func repeat(command string) string {
+	return `touch /run/repeating; setsid -f timeout 120 sh -c 'while [ -e /run/repeating ]; do ` + command +
+		`; sleep 0.05; done; touch /run/repeated' >/dev/null 2>&1; `
+}
+
+// stopRepeating waits for the last run of the command.
+const stopRepeating = `if [ -e /run/repeating ]; then
+  rm -f /run/repeated; rm /run/repeating
+  timeout 5 sh -c 'until [ -e /run/repeated ]; do sleep 0.05; done' || true
+fi
 `
 
 // onNode runs a script on the kind node of a Vault pod, and returns its output.
