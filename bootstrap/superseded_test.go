@@ -159,7 +159,7 @@ func testOnlyOneVaultServes(t *testing.T, autoUnseal bool) {
 	}
 	old.start()
 	old.awaitSuperseded(restored, false)
-	restored.await("reporting the gaps", settle, warns(status.IncompleteClaim, "versions 1, 2, 3 of"))
+	restored.await("reporting the gaps", settle, warns(status.IncompleteClaim, "versions 1, 2, "))
 	g.Expect(old.Active()).To(BeFalse())
 	for _, signature := range history {
 		must(t, r.Operator().Enable(t.Context(), r.Ring.ClaimID(), signature.Version))

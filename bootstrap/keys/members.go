@@ -64,8 +64,9 @@ func (h History) roster() (r roster) {
 	for _, s := range h {
 		switch {
 		case !s.Found():
+			// The missing version may have reversed a supersession, so only the note on a volume still upholds one.
 			for i := range r {
-				r[i].doubtful = true
+				r[i].doubtful, r[i].stopped = true, Supersession{}
 			}
 		case s.Event == Asking, r.index(s.Deployment()) < 0 && !s.Restored:
 		default:

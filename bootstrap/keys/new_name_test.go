@@ -32,6 +32,8 @@ func TestDataUnderANewName(t *testing.T) {
 		"noted, despite a gap":     {later: []Claim{{}}, name: old, user: User{Served: old, Noted: noted}, supersededBy: restored},
 		"taking over in an outage": {later: []Claim{replaced}, name: old, user: User{Pending: &Request{Seen: 2}}, rivals: []string{restored}},
 		"overtaken since":          {later: []Claim{replaced}, name: old, user: User{Pending: &Request{Seen: 1}}, supersededBy: restored, rivals: []string{restored}},
+		"a lost reversal":          {later: []Claim{replaced, {}}, name: old, user: User{Served: old}, rivals: []string{restored}},
+		"noted before a gap":       {later: []Claim{replaced, {}}, name: old, user: User{Served: old, Noted: noted}, supersededBy: restored, rivals: []string{restored}},
 		"noted, and reversed":      {later: []Claim{{}, signature(old, Superseding)}, name: old, user: User{Served: old, Noted: noted}},
 		"noted by its own pod":     {later: []Claim{replaced}, name: restored, user: User{Served: old, Noted: noted}},
 	} {
