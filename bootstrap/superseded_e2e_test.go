@@ -18,7 +18,7 @@ func TestTwoVaultsWithCloudKMS(t *testing.T) {
 	testnet.Isolated(t, func(t *testing.T) { testOnlyOneVaultServes(t, true) })
 }
 
-func TestACloneWithCloudKMS(t *testing.T) {
+func TestTwoVaultsAfterCloningWithCloudKMS(t *testing.T) {
 	testprogram.Vault(t)
 	testnet.Isolated(t, func(t *testing.T) { testAClone(t, true) })
 }
