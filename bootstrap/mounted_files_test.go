@@ -3,7 +3,9 @@ package main
 import (
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,6 +13,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
@@ -39,6 +42,11 @@ func survivesBadFiles(t *testing.T, r *podRig) {
 	removeAll := func() {
 		for file := range original {
 			must(t, os.Remove(file))
+		}
+	}
+	restoreAll := func() {
+		for file, content := range original {
+			testutil.WriteFile(t, file, content)
 		}
 	}
 	replacePair := func(pair issuer.Keypair) func() {
@@ -78,12 +86,17 @@ func survivesBadFiles(t *testing.T, r *podRig) {
 				p.awaitProbe(t, http.StatusOK)
 			}
 			g.Expect(active.fileWarning()).NotTo(BeEmpty(), "after the re-exec")
-			for file, content := range original {
-				testutil.WriteFile(t, file, content)
-			}
+			restoreAll()
 			g.Eventually(active.fileWarning, settle, "200ms").Should(BeEmpty())
 		})
 	}
+	t.Run("a command", func(t *testing.T) {
+		removeAll()
+		defer restoreAll()
+		args := slices.Concat([]string{"break-glass", "-last-good-dir", active.lastGood()}, active.connectArgs())
+		output, err := exec.CommandContext(t.Context(), r.binary, args...).CombinedOutput()
+		NewWithT(t).Expect(err).NotTo(HaveOccurred(), string(output))
+	})
 	g := NewWithT(t)
 	g.Expect(failures()).To(BeEmpty())
 	g.Expect(r.active()).To(BeIdenticalTo(active))
@@ -112,4 +125,32 @@ func (r *podRig) checkKeysAndReexecute(t *testing.T, p *pod) {
 		g.Expect(s.Keys.At).To(BeTemporally(">", began))
 	}, settle, "1s").Should(Succeed())
 	g.Eventually(starts, settle, "100ms").Should(BeNumerically(">", before))
+}
+
+// A pod that starts with a bad policy unseals Vault, and provisions it once the file is valid.
+func TestBadPolicyAtTheFirstStart(t *testing.T) {
+	parallel(t)
+	g, r := NewWithT(t), newRig(t, 1)
+	p := r.pods[0]
+	p.extra = []string{"-policy-dir", r.Dir}
+	p.startVault()
+	p.startSidecar()
+	p.await("unsealed without policies", settle, func(s status.Status) bool {
+		return s.Role == "active" && strings.Contains(s.Why, "admin.hcl")
+	})
+	g.Expect(p.fileWarning()).To(ContainSubstring(r.Path("admin.hcl")))
+	p.awaitProbe(t, http.StatusOK)
+
+	r.writePolicies()
+	p.await("provisioned", settle, provisioned)
+	g.Eventually(p.fileWarning, settle).Should(BeEmpty())
+}
+
+// writePolicies copies the built-in policies to the rig's directory.
+func (r *rig) writePolicies() {
+	builtIn, err := policies.Load("")
+	must(r.T, err)
+	for name, text := range builtIn {
+		r.File(name+".hcl", []byte(text))
+	}
 }

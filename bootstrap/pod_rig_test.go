@@ -16,7 +16,6 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/fence"
-	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
@@ -61,11 +60,7 @@ func startPods(t *testing.T) *podRig {
 	for name, content := range map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key, "ca.crt": pair.CA, "published.crt": pair.CA} {
 		r.File(name, content)
 	}
-	builtIn, err := policies.Load("")
-	must(t, err)
-	for name, text := range builtIn {
-		r.File(name+".hcl", []byte(text))
-	}
+	r.writePolicies()
 	for i, p := range r.pods {
 		p.Listen, p.statusPort = strings.Replace(p.Listen, "127.0.0.1", podNames[i+1], 1), r.pods[0].statusPort
 	}

@@ -152,8 +152,10 @@ func (p *pod) args() []string {
 		"-custody-audience", secretmanagertest.Audience, "-custody-ca", r.Path("custody-ca.crt"), "-custody-token-file", r.Path("token"),
 		"-listen", p.statusAddress(), "-tls-cert", r.Path("tls.crt"), "-tls-key", r.Path("tls.key"),
 		"-control-dir", string(p.container.Control()), "-storage-dir", p.markers(), "-keep-root-token", "-log-level", "debug", "-shed-after", "0s",
-		"-last-good-dir", r.Path(p.Name + ".last-good")}, p.extra...)
+		"-last-good-dir", p.lastGood()}, p.extra...)
 }
+
+func (p *pod) lastGood() string { return p.rig.Path(p.Name + ".last-good") }
 
 // statusAddress has the same IP address as Vault's listener.
 func (p *pod) statusAddress() string {
