@@ -32,11 +32,11 @@ cases:
 
   - name: a clone serves next to production
     alert: VaultSecondDeployment
-    series: {'vaultproof_warning{kind="second-vault",namespace="vault",pod="vault-0"}': _x4 1x12}
-    fires: 3m
+    series: {'vaultproof_warning{kind="second-vault",namespace="vault",pod="vault-0"}': _x4 1x24}
+    fires: 6m
   - name: a restore supersedes the old Vault
     alert: VaultSecondDeployment
-    series: {'vaultproof_warning{kind="second-vault",namespace="vault",pod="vault-0"}': _x4 1 stale _x12}
+    series: {'vaultproof_warning{kind="second-vault",namespace="vault",pod="vault-0"}': _x4 1 stale _x24}
 
   - name: a certificate does not match its key
     alert: VaultMountedFileInvalid

@@ -34,10 +34,10 @@ groups:
           summary: "The keys in the key store do not match Vault in {{ $labels.namespace }}. With a Shamir seal, a pod that restarts stays sealed."
           action: "Do not restart any pod. /status on port 8210 of pod {{ $labels.pod }} has the cause and the fix, such as storing the keys of a manual rekey or enabling their versions."
 
-      # Each can revoke the other's leases, and their data diverges. The wait covers a restore that supersedes the other.
+      # Each can revoke the other's leases, and their data diverges. The wait covers a new CA of the cluster.
       - alert: VaultSecondDeployment
         expr: max by (namespace) (vaultproof_warning{kind="second-vault"}) == 1
-        for: 2m
+        for: 5m
         labels: {severity: page}
         annotations:
           summary: "Another Vault may be serving from the same data as the one in {{ $labels.namespace }}."

@@ -50,7 +50,7 @@ func (d *deployment) healthy(since time.Time) error {
 
 func (p *pod) empty() error {
 	s := p.status()
-	if !s.Answers || s.Initialised || s.Restore {
+	if !s.Answers || s.Initialised {
 		return fmt.Errorf("%s is not empty: %s", p, s.Why)
 	}
 	return nil

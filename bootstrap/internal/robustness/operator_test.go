@@ -26,8 +26,8 @@ const (
 	reactionTime = 5 * time.Second
 	// repeats is how often the operator runs a command again, without a fault and with a healthy Vault.
 	repeats = 2
-	// upgradeKeyLife exceeds the ten seconds after which a standby looks for a new encryption key.
-	upgradeKeyLife = 11 * time.Second
+	// upgradeKeyLife leaves a standby time to read the new encryption key, and its sidecar to notice.
+	upgradeKeyLife = 20 * time.Second
 )
 
 var (

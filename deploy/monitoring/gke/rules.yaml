@@ -40,7 +40,7 @@ spec:
         summary: Another Vault may be serving from the same data as the one in {{
           $labels.namespace }}.
       expr: max by (namespace) (vaultproof_warning{kind="second-vault"}) == 1
-      for: 2m
+      for: 5m
       labels:
         severity: page
     - alert: VaultMountedFileInvalid
