@@ -51,7 +51,8 @@ func (w *Watcher) followedLeader(ctx context.Context) (vault.Leader, error) {
 }
 
 func (w *Watcher) replaceLeader(ctx context.Context) error {
-	if !w.replacing.TryLock() {
+	locked := w.replacing.TryLock()
+	if !locked {
 		return errors.New("another step-down is in progress")
 	}
 	defer w.replacing.Unlock()

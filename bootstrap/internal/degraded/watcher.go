@@ -158,36 +158,32 @@ func (w *Watcher) reportDegraded(d decision) {
 		return
 	}
 	why := fmt.Sprintf("%s; %s: %s", d.cause, d.action, d.obstacle)
-	if w.isNews(why) {
-		w.Log.Warn("the active Vault is degraded", "why", why)
-	}
+	w.logOnce(w.Log.Warn, "the active Vault is degraded", why)
 	w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded = why })
 }
 
 // logInconclusive explains why an examination that found a symptom does not count.
 func (w *Watcher) logInconclusive(e examination) {
-	cause := cmp.Or(symptom(e.defect), symptom(when(e.late, string(lateCommits))), symptom(when(e.lostByAll(1), string(unreachable))))
+	cause := cmp.Or(string(e.defect), when(e.late, string(lateCommits)), when(e.lostByAll(1), string(unreachable)))
 	if cause != "" && w.active() {
-		w.logPostponed(cause, e.doubt)
+		w.logPostponed(symptom(cause), e.doubt)
 	}
 }
 
 func (w *Watcher) logPostponed(cause symptom, reason string) {
-	if w.isNews(string(cause) + reason) {
-		w.Log.Info("postponing a move of the leadership", "symptom", cause, "why", reason)
-	}
+	w.logOnce(w.Log.Info, "postponing a move of the leadership", fmt.Sprintf("%s, but %s", cause, reason))
 }
 
-// isNews limits the log, because the obstacle can change with every examination.
-func (w *Watcher) isNews(message string) bool {
+// logOnce limits the log, because the obstacle can change with every examination.
+func (w *Watcher) logOnce(log func(message string, args ...any), message, why string) {
 	maps.DeleteFunc(w.logged, func(_ string, at time.Time) bool { return time.Since(at) >= logAgain })
-	_, known := w.logged[message]
+	_, known := w.logged[why]
 	if known {
-		return false
+		return
 	}
 	if w.logged == nil {
 		w.logged = map[string]time.Time{}
 	}
-	w.logged[message] = time.Now()
-	return true
+	w.logged[why] = time.Now()
+	log(message, "why", why)
 }

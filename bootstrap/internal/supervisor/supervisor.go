@@ -1,6 +1,6 @@
 // Package supervisor does the work in Vault's container that the sidecar cannot do from its own: it changes Vault's data
-// before Vault starts, signals Vault, hastens an election, and gives up leadership if the sidecar is down. Package control is
-// their protocol.
+// before Vault starts, signals Vault, hastens an election, and gives up leadership if the sidecar is down. Package
+// control is their protocol.
 //
 // An init container copies the program into the pod, so that it runs in the unmodified Vault image. Its commands are:
 //
@@ -31,9 +31,9 @@ const (
 	dataDir         = "/vault/data"
 	certificateFile = "/vault/tls/tls.crt"
 	keyFile         = "/vault/tls/tls.key"
+	caFile          = "/vault/tls/ca.crt"
 	mountedConfig   = "/vault/config/vault.hcl"
 	extraConfig     = "/vault/config/extra.hcl"
-	caFile          = "/vault/tls/ca.crt"
 	auditFile       = "/vault/audit/audit.log"
 	// configFile is the copy of the configuration that Vault loads.
 	configFile = "/tmp/vault.hcl"

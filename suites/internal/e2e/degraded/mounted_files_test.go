@@ -159,7 +159,8 @@ func (l loaded) replaceOnlyTheCertificate(pods []corev1.Pod) {
 		patch, _ := json.Marshal(map[string]any{"data": map[string][]byte{corev1.TLSCertKey: certificate}}) // cannot fail
 		_, err := core.Secrets(namespace).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
 		// A changed annotation makes the kubelet refresh the volumes at once.
-		patch, _ = json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{"vaultproof.test/refresh": annotation}}})
+		annotations := map[string]any{"vaultproof.test/refresh": annotation}
+		patch, _ = json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 		for i := 0; i < len(pods) && err == nil; i++ {
 			_, err = core.Pods(namespace).Patch(ctx, pods[i].Name, types.MergePatchType, patch, metav1.PatchOptions{})
 		}
