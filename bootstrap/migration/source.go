@@ -28,7 +28,6 @@ import (
 const (
 	authTable, localAuthTable = "core/auth", "core/local-auth"
 	leaderLock                = "core/lock"
-	versionPrefix             = "core/versions/"
 	tokenPrefix               = "sys/token/id/"
 )
 
@@ -88,6 +87,10 @@ func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.Version, err = snapshot.VaultVersion(archive)
+	if err != nil {
+		return nil, err
+	}
 	if s.Version == nil {
 		return nil, errors.New("the snapshot does not record a version of Vault: upgrade the source, and save another")
 	}
@@ -112,11 +115,6 @@ func (s *Source) read(keyring barrier.Keyring) error {
 		switch key := e.Key(); {
 		case otherProducts[key] != "":
 			return fmt.Errorf("the snapshot is from %s, which the stack does not run", otherProducts[key])
-		case strings.HasPrefix(key, versionPrefix):
-			v, invalid := version.ParseGeneric(strings.TrimPrefix(key, versionPrefix))
-			if invalid == nil && (s.Version == nil || s.Version.LessThan(v)) {
-				s.Version = v
-			}
 		case strings.HasPrefix(key, "core/"):
 			core[key] = slices.Clone(e.Value())
 		case strings.HasPrefix(key, tokenPrefix):

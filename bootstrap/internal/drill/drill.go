@@ -110,6 +110,7 @@ func (d *drill) verify(ctx context.Context, name string) error {
 	defer os.RemoveAll(d.dir)
 	c, err := d.fetch(ctx, snapshot.Named(name))
 	if err == nil {
+		c.chosen = true
 		err = d.test(ctx, c)
 	}
 	if err != nil {
@@ -166,6 +167,8 @@ type candidate struct {
 	path string
 	info snapshot.Info
 	bad  error // set if the snapshot is corrupt
+	// chosen means that an operator is about to delete Vault's data to restore it.
+	chosen bool
 }
 
 // choose downloads the newest snapshot. If several clusters share the location, it picks the newest one that matches

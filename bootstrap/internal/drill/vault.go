@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/offline"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/base/child"
@@ -72,10 +73,23 @@ func (d *drill) restore(ctx context.Context, c candidate) (err error) {
 	if err == nil && c.Cluster != "" && !snapshot.SameVault(id, c.Cluster) {
 		err = fmt.Errorf("the snapshot contains data of cluster %s, but its name specifies %s", id, c.Cluster)
 	}
+	if err == nil && c.chosen {
+		err = t.refuseNewer(ctx, c)
+	}
 	if err == nil && d.restored != nil {
 		d.restored(t.Client)
 	}
 	return err
+}
+
+// refuseNewer fails for a snapshot that the restore would refuse only after the data is deleted.
+func (t *trial) refuseNewer(ctx context.Context, c candidate) error {
+	taken, running, err := restore.Versions(ctx, c.path, t.Client)
+	if taken == nil || running.AtLeast(taken) {
+		return err
+	}
+	return fmt.Errorf("%w: it is from Vault %s, but the stack runs Vault %s; choose one from before that upgrade",
+		restore.ErrVersion, taken, running)
 }
 
 // start starts an empty Vault, which ends with ctx, and waits until it responds.

@@ -9,8 +9,10 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // passed is what the restore runbook searches for.
@@ -31,6 +33,9 @@ func TestVerifyOneSnapshot(t *testing.T) {
 	g.Expect(s.drill().verify(t.Context(), "missing.snap")).To(MatchError(objectstore.ErrNotFound))
 	g.Expect(s.drill().verify(t.Context(), "corrupt.snap")).To(MatchError(snapshot.ErrBad))
 	g.Expect(s.drill().verify(t.Context(), "foreign.snap")).To(MatchError(ContainSubstring("unsealing the restored Vault")))
+	rolledBack := s.drill()
+	rolledBack.program = testprogram.OldVault(t)
+	g.Expect(rolledBack.verify(t.Context(), s.taken.Name)).To(MatchError(restore.ErrVersion))
 	g.Expect(s.log.String()).NotTo(ContainSubstring(passed))
 
 	ofRestoredVault := snapshot.Name(time.Now(), 99, snapshot.Series(s.cluster, "vault@0a1b2c3d", nil))
