@@ -12,7 +12,7 @@ import (
 func (c *config) checkKeys(p *parts) {
 	o := p.sidecar
 	p.keyCheck.Namespace, p.keyCheck.Peers, p.keyCheck.Control = o.Namespace, o.Peers, c.control
-	p.keyCheck.CheckHold = func(ctx context.Context) error { return c.checkRestart(ctx, o.Self) }
+	p.keyCheck.CheckPod = func(ctx context.Context) error { return c.checkRestart(ctx, o.Self) }
 	if p.taker != nil {
 		p.taker.Opens = p.keyCheck.Opens
 	}

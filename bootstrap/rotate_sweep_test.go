@@ -4,6 +4,7 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +31,23 @@ func sweepTornRekey(t *testing.T, vault string) {
 	r := newRotationRig(t, 3, vault, false)
 	r.startStandbys()
 	r.tearEachWrite(t)
+}
+
+// An empty pod accepts the previous keys, and then receives storage that they do not unseal.
+func TestSweepJoinAfterATornRekey(t *testing.T) {
+	t.Parallel()
+	r := newRotationRig(t, 3, "", false)
+	r.startStandbys()
+	r.tearAtCommit(t)
+	p := r.pods[(indexOf(r.rig, r.active())+1)%len(r.pods)]
+	must(t, p.stop())
+	p.Kill()
+	must(t, os.Remove(p.database()))
+	must(t, os.RemoveAll(filepath.Join(p.Data(), "raft")))
+	p.startVault()
+	p.startSidecar()
+	defer r.restartExited()()
+	p.await("joined", 2*settle, ready)
 }
 
 // sweep kills a rotation and its repeat at each failpoint that a real run passes. All steps share one stack of three

@@ -37,20 +37,8 @@ func TestRotationLosesLeadership(t *testing.T) {
 	parallel(t)
 	r := newRotationRig(t, 3, "", false)
 	r.startStandbys()
+	r.tearAtCommit(t)
 	active := r.active()
-	done, address := make(chan error, 1), r.stallAtCommit(active)
-	go func() { done <- active.rotate("-vault-addr", address) }()
-	for _, p := range r.pods {
-		testutil.Eventually(t, "the standbys have the new encryption key", func() bool {
-			log, _ := os.ReadFile(p.Log())
-			return p == active || strings.Contains(string(log), "upgraded to new key term")
-		})
-	}
-	stop := r.skipTheWait(active)
-	err := <-done
-	stop()
-	testutil.WantError(t, "the rotation", err, "Vault wrote only part of a key rotation. The sidecar repairs that")
-	active = r.active()
 	active.wantKeys(status.KeysInvalid, "bootstrap rotate")
 	testutil.WantError(t, "an early repeat", active.rotate(), "The sidecar repairs that")
 	r.write("torn")
@@ -105,6 +93,23 @@ func TestRotationLosesLeadership(t *testing.T) {
 	absent.await("restarted", 2*settle, func(s status.Status) bool {
 		return ready(s) && len(s.Warnings) == 0 && int(absent.container.Control().KeyState().Term) == key.Term
 	})
+}
+
+// tearAtCommit runs a rotation whose rekey ends after its first write.
+func (r *rotationRig) tearAtCommit(t *testing.T) {
+	active := r.active()
+	done, address := make(chan error, 1), r.stallAtCommit(active)
+	go func() { done <- active.rotate("-vault-addr", address) }()
+	for _, p := range r.pods {
+		testutil.Eventually(t, "the standbys have the new encryption key", func() bool {
+			log, _ := os.ReadFile(p.Log())
+			return p == active || strings.Contains(string(log), "upgraded to new key term")
+		})
+	}
+	stop := r.skipTheWait(active)
+	err := <-done
+	stop()
+	testutil.WantError(t, "the rotation", err, "Vault wrote only part of a key rotation. The sidecar repairs that")
 }
 
 // The rekey ends after each of its critical writes, and the pod restarts before the sidecar has noticed.

@@ -41,8 +41,8 @@ type Checker struct {
 	Vault   *vault.Client
 	Peers   map[string]*vault.Client // by pod name
 	Control control.Dir
-	// CheckHold returns an error if a hold might keep this pod sealed after a restart.
-	CheckHold func(context.Context) error
+	// CheckPod returns an error if a hold or a mounted file might keep Vault from serving after a restart.
+	CheckPod func(context.Context) error
 	Board     *status.Board
 
 	active, requested, busy atomic.Bool
@@ -112,7 +112,7 @@ func (c *Checker) verifyStorage(ctx context.Context) (versions, error) {
 
 // CanRestart returns an error unless this pod would unseal after a restart.
 func (c *Checker) CanRestart(ctx context.Context) error {
-	err := c.CheckHold(ctx)
+	err := c.CheckPod(ctx)
 	if err != nil {
 		return err
 	}

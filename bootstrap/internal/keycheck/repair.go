@@ -134,8 +134,9 @@ func (c *Checker) tornRekey(ctx context.Context, f machine.Facts, entries barrie
 	now time.Time) defect {
 	last, failing := state.Examination, f.BadShares.Is() || c.Board.Keys().Result == status.KeysInvalid
 	switch {
-	case c.KMS != nil:
-	case f.Sealed && !failing: // the keys are about to be tried, or cannot be read
+	case c.KMS != nil, entries.CheckFormat() != nil:
+	// The keys are about to be tried, or cannot be read. A Vault that joins has accepted them, and reports no failure.
+	case f.Sealed && !failing && !f.Joining:
 	case last.Rekey != c.rekey,
 		last.Repair != nil && !last.Repair.AppliesTo(entries),
 		last.Repair == nil && (failing || last.Failed) && now.Sub(last.At).Abs() >= reexamineInterval:
@@ -165,7 +166,7 @@ func (c *Checker) examine(ctx context.Context, entries barrier.Entries) control.
 	case repair != nil:
 		result.Problem, result.Repair = c.tornError().Error(), repair
 	case err != nil:
-		result.Failed = !errors.Is(err, barrier.ErrWrongKey) && !errors.Is(err, barrier.ErrFormat)
+		result.Failed = !errors.Is(err, barrier.ErrWrongKey)
 	}
 	return result
 }

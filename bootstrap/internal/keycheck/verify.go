@@ -124,7 +124,8 @@ func (v Verifier) findRecoveryKeys(ctx context.Context, entries barrier.Entries,
 		return nil, errors.New("the format of Vault's encrypted recovery key is not recognized")
 	}
 	defer clear(want)
-	set := stored.Find(entries.Config().Threshold, func(key []byte) bool { return subtle.ConstantTimeCompare(key, want) == 1 })
+	matches := func(key []byte) bool { return subtle.ConstantTimeCompare(key, want) == 1 }
+	set := stored.Find(entries.Config().Threshold, matches)
 	if set == nil {
 		return nil, barrier.ErrWrongKey
 	}
