@@ -43,7 +43,7 @@ type Checker struct {
 	Control control.Dir
 	// CheckPod returns an error if a hold or a mounted file might keep Vault from serving after a restart.
 	CheckPod func(context.Context) error
-	Board     *status.Board
+	Board    *status.Board
 
 	active, requested, busy atomic.Bool
 	facts                   atomic.Pointer[machine.Facts]

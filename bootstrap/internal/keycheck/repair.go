@@ -135,8 +135,7 @@ func (c *Checker) tornRekey(ctx context.Context, f machine.Facts, entries barrie
 	last, failing := state.Examination, f.BadShares.Is() || c.Board.Keys().Result == status.KeysInvalid
 	switch {
 	case c.KMS != nil, entries.CheckFormat() != nil:
-	// The keys are about to be tried, or cannot be read. A Vault that joins has accepted them, and reports no failure.
-	case f.Sealed && !failing && !f.Joining:
+	case f.Sealed && (f.TooFew || f.Custody.Is()): // unsealing polls the key store, within its quota
 	case last.Rekey != c.rekey,
 		last.Repair != nil && !last.Repair.AppliesTo(entries),
 		last.Repair == nil && (failing || last.Failed) && now.Sub(last.At).Abs() >= reexamineInterval:
