@@ -209,10 +209,12 @@ func fillVolume(s scene) func() {
 	return func() { s.w.ok(os.RemoveAll(name)) }
 }
 
-// logRaw adds a device whose log is next to the stack's own.
+// rawLog is next to the stack's own audit log.
+const rawLog = "raw.log"
+
 func logRaw(s scene) func() {
 	sys := s.pod.d.service().Sys()
-	options := map[string]string{"file_path": "/vault/audit/raw.log", "log_raw": "true"}
+	options := map[string]string{"file_path": "/vault/audit/" + rawLog, "log_raw": "true"}
 	s.w.ok(sys.EnableAuditWithOptions("raw", &api.EnableAuditOptions{Type: "file", Options: options}))
 	return func() { s.w.ok(sys.DisableAudit("raw")) }
 }

@@ -101,7 +101,7 @@ func (w *world) requireWrites(d *deployment) {
 	})
 	lost := slices.DeleteFunc(slices.Clone(required), func(name string) bool { return stored[name] })
 	if len(lost) > 0 {
-		w.t.Fatalf("%s has lost %d of %d writes, from %s to %s", d.id, len(lost), len(required), slices.Min(lost), slices.Max(lost))
+		w.fatalf("%s has lost %d of %d writes, from %s to %s", d.id, len(lost), len(required), slices.Min(lost), slices.Max(lost))
 	}
 	w.logf("%s has all %d writes", d.id, len(required))
 }
@@ -129,7 +129,7 @@ func (w *world) requireReturnsSealed(d *deployment) {
 	d.start()
 	w.require("sealed pods in "+d.id, func() error {
 		if d.client.servedSince(began) {
-			w.t.Fatalf("%s has served, although it is superseded", d.id)
+			w.fatalf("%s has served, although it is superseded", d.id)
 		}
 		return d.sealed()
 	})
@@ -206,14 +206,15 @@ func (w *world) disableOldVersions(id string) (undo func()) {
 // noteSecrets remembers the keys and tokens before the stack disables or destroys them.
 func (w *world) noteSecrets() {
 	ids := []string{w.ring.Root(), w.ring.Provisioner(), w.ring.Handover(), w.ring.Snapshot()}
+	tokens := len(ids)
 	for i := range w.ring.Shares {
 		ids = append(ids, w.ring.Share(i))
 	}
-	for _, id := range ids {
+	for i, id := range ids {
 		for _, version := range w.enabledVersions(id) {
 			secret, err := w.admin.ReadVersion(w.t.Context(), id, version)
 			if err == nil { // the sidecar may have destroyed it since
-				w.secrets[string(secret.Payload)] = "version " + version + " of " + id
+				w.secrets[string(secret.Payload)] = origin{name: "version " + version + " of " + id, isKey: i >= tokens}
 			}
 		}
 	}
@@ -223,7 +224,7 @@ func (w *world) noteSecrets() {
 func (w *world) requireCleanLogs() {
 	w.noteSecrets()
 	if len(w.secrets) < w.ring.Shares || w.searchLogs(filepath.Join(w.logs, "*")) == 0 {
-		w.t.Fatal("there are no keys or no logs to search")
+		w.fatalf("there are no keys or no logs to search")
 	}
 }
 
@@ -235,14 +236,17 @@ func (w *world) searchLogs(pattern string) (searched int) {
 			continue
 		}
 		searched++
-		for secret, origin := range w.secrets {
+		for secret, from := range w.secrets {
+			if filepath.Base(name) == rawLog && !from.isKey { // such a device records the token of every request
+				continue
+			}
 			forms := []string{secret, base64.StdEncoding.EncodeToString([]byte(secret))}
 			key, err := base64.StdEncoding.DecodeString(secret)
 			if err == nil {
 				forms = append(forms, hex.EncodeToString(key))
 			}
 			if slices.ContainsFunc(forms, func(form string) bool { return bytes.Contains(content, []byte(form)) }) {
-				w.t.Errorf("%s contains %s", name, origin)
+				w.errorf("%s contains %s", name, from.name)
 			}
 		}
 	}

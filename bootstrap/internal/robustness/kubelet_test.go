@@ -58,7 +58,7 @@ func (p *pod) create() {
 		}
 		<-process.Done()
 		if !process.State().Success() {
-			w.t.Errorf("init container of %s: %s", p, process.State())
+			w.errorf("init container of %s: %s", p, process.State())
 		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -119,7 +119,7 @@ func (c *container) restartAlways(ctx context.Context) {
 		c.pod.ready.Store(false)
 		c.pod.w.logf("container %s of %s has ended: %s", c.spec.Name, c.pod, process.State())
 		if c.spec.Name == sidecarContainer && !c.excused.Load() {
-			c.pod.w.t.Errorf("the sidecar of %s has exited by itself:\n%s", c.pod, child.Tail(c.log(), 1500))
+			c.pod.w.errorf("the sidecar of %s has exited by itself:\n%s", c.pod, child.Tail(c.log(), 1500))
 		}
 		select {
 		case <-ctx.Done():

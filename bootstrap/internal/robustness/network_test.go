@@ -86,7 +86,7 @@ func (d *deployment) ip(format string, args ...any) {
 	for command := range strings.SplitSeq(fmt.Sprintf(format, args...), ";") {
 		output, err := exec.Command("ip", strings.Fields(command)...).CombinedOutput()
 		if err != nil {
-			d.w.t.Fatalf("ip %s: %v: %s", command, err, output)
+			d.w.fatalf("ip %s: %v: %s", command, err, output)
 		}
 	}
 }

@@ -112,7 +112,7 @@ func (w *world) migrate(s step) {
 	_, err := source.Root.Logical().Write("kv/"+written, map[string]any{"value": written})
 	must(w.t, err)
 	for _, key := range source.Init.KeysB64 {
-		w.secrets[key] = "a key of the source"
+		w.secrets[key] = origin{name: "a key of the source", isKey: true}
 	}
 	plan := source.Plan()
 	plan.Token, plan.RevokeRootTokens, w.token = []byte(source.Token), true, source.Token
@@ -250,7 +250,7 @@ func (w *world) takeOver(s step) {
 	restored := w.production
 	command := advisedCommand(old.pods[0].status().Why)
 	if command == nil {
-		w.t.Fatalf("/status does not say how to return to the old Vault: %v", old.describe())
+		w.fatalf("/status does not say how to return to the old Vault: %v", old.describe())
 	}
 	w.production = old
 	w.arm(s, old.pods[0])
@@ -274,7 +274,7 @@ func (w *world) restoreByMistake(s step) {
 	w.arm(s, d.pods[0])
 	_, err := w.command(d.pods[0], nil, "restore", "--from", "latest")
 	if err == nil {
-		w.t.Fatal("a restore has replaced production without its name")
+		w.fatalf("a restore has replaced production without its name")
 	}
 	w.requireFault()
 	w.require("no change by the refused restore", d.empty)
@@ -341,7 +341,7 @@ func (w *world) clone(s step) {
 		output, err := exec.Command("cp", "-a", p.volume("data")+"/.", d.pods[i].volume("data")).CombinedOutput()
 		vault.signal(vault.vault(), unix.SIGCONT)
 		if err != nil {
-			w.t.Fatalf("copying the volume: %v: %s", err, output)
+			w.fatalf("copying the volume: %v: %s", err, output)
 		}
 	}
 	d.startClient()

@@ -108,7 +108,7 @@ func (w *world) runUnderFault(p *pod, s step, args ...string) {
 	_, err := w.command(p, nil, args...)
 	for n := 0; err != nil; n++ {
 		if n > repeats {
-			w.t.Fatalf("the command keeps failing: %v", err)
+			w.fatalf("the command keeps failing: %v", err)
 		}
 		w.outlastFault()
 		w.converge(p.d)

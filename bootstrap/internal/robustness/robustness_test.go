@@ -50,8 +50,14 @@ type world struct {
 	deployments int
 	// token is the client's. It has all permissions, and is in every snapshot that the test restores.
 	token string
-	// secrets has every key and token that the key store has had, and where.
-	secrets map[string]string
+	// secrets has every key and token that the key store has had.
+	secrets map[string]origin
+}
+
+// origin describes a secret.
+type origin struct {
+	name  string
+	isKey bool
 }
 
 func TestRobustness(t *testing.T) {
@@ -80,7 +86,7 @@ func TestRobustness(t *testing.T) {
 }
 
 func newWorld(t *testing.T, s schedule, built programs) *world {
-	w := &world{t: t, schedule: s, programs: built, began: time.Now(), secrets: map[string]string{}}
+	w := &world{t: t, schedule: s, programs: built, began: time.Now(), secrets: map[string]origin{}}
 	w.vault = testprogram.Vault(t)
 	if s.oldVault {
 		w.vault = testprogram.OldVault(t)
@@ -130,17 +136,31 @@ func (w *world) logf(format string, args ...any) {
 		fmt.Sprintf(format, args...)
 	w.t.Log(text)
 	file, err := os.OpenFile(filepath.Join(w.logs, "test.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if w.ok(err) {
-		defer file.Close()
-		fmt.Fprintln(file, text)
+	if err != nil {
+		w.t.Error(err)
+		return
 	}
+	defer file.Close()
+	fmt.Fprintln(file, text)
+}
+
+func (w *world) errorf(format string, args ...any) {
+	w.t.Helper()
+	w.logf("FAILED: "+format, args...)
+	w.t.Fail()
+}
+
+func (w *world) fatalf(format string, args ...any) {
+	w.t.Helper()
+	w.errorf(format, args...)
+	w.t.FailNow()
 }
 
 // ok fails the test for an error. Unlike must, it works in any goroutine.
 func (w *world) ok(err error) bool {
 	w.t.Helper()
 	if err != nil {
-		w.t.Error(err)
+		w.errorf("%v", err)
 	}
 	return err == nil
 }
@@ -152,7 +172,7 @@ func (w *world) require(what string, condition func() error) {
 	deadline := time.Now().Add(3 * time.Minute)
 	for err := condition(); err != nil; err = condition() {
 		if w.t.Failed() || time.Now().After(deadline) {
-			w.t.Fatalf("required: %s\n%v", what, err)
+			w.fatalf("required: %s\n%v", what, err)
 		}
 		time.Sleep(500 * time.Millisecond)
 	}
