@@ -48,6 +48,7 @@ type Checker struct {
 	active, requested, busy atomic.Bool
 	facts                   atomic.Pointer[machine.Facts]
 	entries                 atomic.Pointer[barrier.Entries] // as they were last read
+	sealedTurns             atomic.Int64                    // in a row, without an error of unsealing
 
 	// Only Run's goroutine uses the remaining fields.
 	diagnosis
@@ -57,8 +58,15 @@ type Checker struct {
 	applied     uint64    // this pod's Raft index when the other pods were last queried
 }
 
-// Observe passes on what the sidecar knows about Vault.
-func (c *Checker) Observe(f machine.Facts) { c.facts.Store(&f) }
+// Observe passes on what the sidecar knows about Vault, once in each turn of its state machine.
+func (c *Checker) Observe(f machine.Facts) {
+	c.facts.Store(&f)
+	if f.Answers && f.Sealed && !f.Held && !f.TooFew && !f.Custody.Is() && !f.Unsealing.Is() {
+		c.sealedTurns.Add(1)
+	} else {
+		c.sealedTurns.Store(0)
+	}
+}
 
 // Role starts or stops the checks.
 func (c *Checker) Role(active bool) {

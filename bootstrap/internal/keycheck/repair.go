@@ -25,6 +25,9 @@ const (
 	settleTime = 2 * time.Second
 	// upgradeReadTime is how long a standby must have had an upgrade key. Vault looks for one every 10 s.
 	upgradeReadTime = 15 * time.Second
+	// unsealTurns is the number of turns after which a Vault that has accepted the keys is expected to be unsealed. It
+	// stays sealed if it joined with the previous keys, or seals itself whenever it is elected.
+	unsealTurns = 3
 	// reexamineInterval limits the reads of the keys while a problem remains.
 	reexamineInterval = 30 * time.Second
 )
@@ -135,7 +138,7 @@ func (c *Checker) tornRekey(ctx context.Context, f machine.Facts, entries barrie
 	last, failing := state.Examination, f.BadShares.Is() || c.Board.Keys().Result == status.KeysInvalid
 	switch {
 	case c.KMS != nil, entries.CheckFormat() != nil:
-	case f.Sealed && (f.TooFew || f.Custody.Is()): // unsealing polls the key store, within its quota
+	case f.Sealed && !failing && c.sealedTurns.Load() < unsealTurns: // unsealing needs the key store's quota
 	case last.Rekey != c.rekey,
 		last.Repair != nil && !last.Repair.AppliesTo(entries),
 		last.Repair == nil && (failing || last.Failed) && now.Sub(last.At).Abs() >= reexamineInterval:
