@@ -21,8 +21,8 @@ func awaitHandover(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if !c.control.SupervisorRuns() {
-		return nil // Vault's container has exited, so its hook does not run
+	if !c.control.SupervisorRuns() || c.control.State().Process.AwaitsStart {
+		return nil // Vault has exited or has not started
 	}
 	ended := c.control.AwaitHandover(ctx)
 	failure := c.control.State().HandoverError

@@ -102,6 +102,10 @@ func servesAlone(s status.Status) bool {
 
 func (p *pod) takeOver(token, named string) error {
 	args := p.commandArgs("-kube-token-file", token, "-control-dir", string(p.container.Control()), "-supersede", named)
+	i := slices.Index(p.extra, "-kms-key")
+	if i >= 0 {
+		args = append(args, p.extra[i:i+2]...)
+	}
 	return takeover.Main(p.rig.T.Context(), args, os.LookupEnv, slog.New(slog.NewJSONHandler(&p.log, nil)))
 }
 

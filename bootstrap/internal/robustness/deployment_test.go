@@ -131,6 +131,15 @@ func (d *deployment) sidecarSpec() corev1.Container {
 // name is the one by which the claim knows the deployment.
 func (d *deployment) name() string { return namespace + "@" + bootstrapkube.ClusterOf(d.clusterCA) }
 
+// changeCA adds a CA to the cluster's bundle, as the first step of its rotation does.
+func (d *deployment) changeCA() {
+	ca, err := issuer.NewCA("kubernetes", time.Hour)
+	must(d.w.t, err)
+	d.clusterCA = append(d.clusterCA, ca.PEM()...)
+	d.publishFiles()
+	d.w.logf("%s is now %s", d.id, d.name())
+}
+
 func (d *deployment) pod(name string) *pod {
 	return d.pods[slices.IndexFunc(d.pods, func(p *pod) bool { return p.name == name })]
 }

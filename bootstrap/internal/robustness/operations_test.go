@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/migrationtest"
-	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 )
 
 // operation is a runbook, or a mistake.
@@ -181,11 +180,7 @@ func (w *world) renewCertificate(s step) {
 func (w *world) changeClusterCA(s step) {
 	d := w.production
 	active := d.active()
-	ca, err := issuer.NewCA("kubernetes", time.Hour)
-	must(w.t, err)
-	d.clusterCA = append(d.clusterCA, ca.PEM()...)
-	d.publishFiles()
-	w.logf("%s is now %s", d.id, d.name())
+	d.changeCA()
 	w.arm(s, active)
 	w.requireFault()
 	w.converge(d)
@@ -232,6 +227,12 @@ func (w *world) restoreElsewhere(s step) {
 
 // replaceProduction recovers from the loss of its cluster, which then returns.
 func (w *world) replaceProduction(s step) (old *deployment) {
+	old = w.recoverElsewhere(s)
+	w.requireReturnsSealed(old)
+	return old
+}
+
+func (w *world) recoverElsewhere(s step) (old *deployment) {
 	old = w.production
 	writes := w.loseProduction(s.variant%4 == 0)
 	d := w.deploy("production", false)
@@ -241,7 +242,6 @@ func (w *world) replaceProduction(s step) (old *deployment) {
 	d.start()
 	w.load(d, s, nil, "restore", "--from", "latest")
 	w.converge(d)
-	w.requireReturnsSealed(old)
 	return old
 }
 

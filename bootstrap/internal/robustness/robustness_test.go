@@ -60,7 +60,8 @@ type origin struct {
 	isKey bool
 }
 
-func TestRobustness(t *testing.T) {
+// isolated runs a test in its own network and mount namespaces.
+func isolated(t *testing.T, body func(*testing.T, programs)) {
 	testnet.Isolated(t, func(t *testing.T) {
 		built := programs{
 			bootstrap:  testprogram.Build(t, "../..", "failpoints"),
@@ -68,6 +69,12 @@ func TestRobustness(t *testing.T) {
 		}
 		// The volumes and the network namespaces disappear with this process.
 		must(t, unix.Mount("tmpfs", "/run", "tmpfs", 0, ""))
+		body(t, built)
+	})
+}
+
+func TestRobustness(t *testing.T) {
+	isolated(t, func(t *testing.T, built programs) {
 		queue := make(chan uint64, *seeds)
 		for n := range *seeds {
 			queue <- *firstSeed + n

@@ -46,6 +46,11 @@ func (c container) prepare(ctx context.Context) error {
 	}
 	// A Vault with auto-unseal would ignore a hold, and exits if it cannot reach its key. The sidecar checks both.
 	c.logf("Vault waits for its sidecar before it starts")
+	listener, err := c.control.Serve(c.handleBeforeStart)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
 	c.control.Await(ctx, func(s control.State) bool { return s.Process.PID == process.PID && !s.Process.AwaitsStart })
 	return nil
 }

@@ -9,6 +9,14 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 )
 
+// handleBeforeStart lets a take-over test the keys of a Vault that is not running.
+func (c container) handleBeforeStart(request control.Request) control.Response {
+	if request.Action != control.ReadKeyEntries {
+		return control.Response{Error: "Vault has not started"}
+	}
+	return c.newWatcher().handle(request)
+}
+
 // handle serves a request of the sidecar.
 func (w *watcher) handle(request control.Request) (response control.Response) {
 	var err error

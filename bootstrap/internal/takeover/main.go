@@ -8,8 +8,10 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/connect"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/keycheck"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
@@ -25,15 +27,12 @@ type config struct {
 	connect.Options
 	control                           control.Dir
 	named, pod, storageDir, kubeToken string
+	shares                            int
 }
 
 // Main makes this pod's Vault the only one that serves. It accepts the sidecar's flags and variables.
 func Main(ctx context.Context, args []string, env func(string) (string, bool), log *slog.Logger) error {
 	c, err := parse(args, env)
-	if err != nil {
-		return err
-	}
-	err = c.requireData(ctx)
 	if err != nil {
 		return err
 	}
@@ -50,7 +49,11 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 		return err
 	}
 	defer store.Close()
-	user := c.User(&keys.Ring{Store: store, Prefix: c.Prefix}, c.pod, client)
+	user := c.User(&keys.Ring{Store: store, Prefix: c.Prefix, Shares: c.shares}, c.pod, client)
+	err = c.requireServable(ctx, user.Ring, log)
+	if err != nil {
+		return err
+	}
 	request := keys.Request{At: time.Now(), Named: connect.List(c.named)}
 	claim := ReadClaim(ctx, user.Ring, request.Named)
 	if ctx.Err() != nil {
@@ -76,6 +79,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	c.Flags(fs)
 	c.control.Flag(fs)
 	Flag(fs, &c.named)
+	fs.IntVar(&c.shares, "shares", 5, "number of unseal keys in the key store")
 	fs.StringVar(&c.pod, "pod-name", "", "name of this pod")
 	fs.StringVar(&c.storageDir, "storage-dir", "", "the sidecar's directory on Vault's data volume")
 	fs.StringVar(&c.kubeToken, "kube-token-file", kube.DefaultTokenFile,
@@ -90,18 +94,31 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	return c, c.Check()
 }
 
-// requireData rejects an empty Vault, which could not serve in place of the one that it stops.
-func (c config) requireData(ctx context.Context) error {
-	if c.control.State().Process.AwaitsStart { // a superseded Vault with auto-unseal
-		return nil
-	}
+// requireServable rejects a Vault that could not serve in place of the one that it stops.
+func (c config) requireServable(ctx context.Context, ring *keys.Ring, log *slog.Logger) error {
 	own, err := c.Vault()
 	if err != nil {
 		return err
 	}
-	has, err := own.HasData(ctx)
-	if err == nil && !has {
-		err = errors.New("this Vault is empty, so it cannot replace another one: restore a snapshot instead")
+	status, err := own.SealStatus(ctx)
+	if err == nil && !status.Sealed {
+		return nil
 	}
-	return err
+	entries, err := c.control.KeyEntries(ctx)
+	if err != nil {
+		return fmt.Errorf("no Vault was superseded: %w", err)
+	}
+	if entries.Term() == 0 {
+		return errors.New("this Vault is empty, so it cannot replace another one: restore a snapshot instead")
+	}
+	key, release, err := c.Seal(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	err = keycheck.Verifier{Ring: ring, KMS: key, Log: log}.Opens(ctx, entries)
+	if err != nil && !errors.Is(err, barrier.ErrTorn) { // the sidecars repair that once this Vault may serve
+		return fmt.Errorf("no Vault was superseded, because this one might not unseal: %w", err)
+	}
+	return nil
 }
