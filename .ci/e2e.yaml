@@ -92,7 +92,7 @@
     mkdir -p "$release/fixtures/cmd/deploy"
     git archive "$RELEASE" | tar -x -C "$release"
     cp suites/internal/e2e/takeover/testdata/deploy.go "$release/fixtures/cmd/deploy/main.go"
-    GOGC=400 go build -C "$release" -o bin/ ./fixtures/cmd/deploy ./bootstrap
+    GOGC=400 go build -C "$release" -o bin/ ./fixtures/cmd/deploy ./bootstrap ./bootstrap/cmd/supervisor
   args: --released "$release/bin" "$@"
   spoils: true # the stack keeps the version of Vault that the release deployed
 

@@ -124,7 +124,7 @@ func (r roster) succeed(s Signature) roster {
 		r[r.index(s.Formerly)] = former
 		return slices.Delete(r, i, i+1)
 	}
-	if !own.mayServe() && former.descendsFrom(own) { // the data has returned to an earlier name
+	if own.retired || !own.mayServe() && former.descendsFrom(own) { // see User.returned
 		r[i] = member{Claim: s.Claim, names: own.names, since: s.number()}
 	}
 	r[i].formerly = slices.Concat(own.formerly, former.names, former.formerly)

@@ -18,6 +18,8 @@ func TestDataUnderANewName(t *testing.T) {
 	}{
 		"unchanged":                {name: old, user: User{Served: old}},
 		"a clone":                  {name: restored, user: User{Served: old}, asks: []string{old}, rivals: []string{old}},
+		"under a removed name":     {later: []Claim{moved, signature(restored, Removed)}, name: restored, user: User{Served: old}, asks: []string{old}, rivals: []string{old}},
+		"and its original":         {later: []Claim{moved, signature(restored, Removed), moved}, name: old, user: User{Served: old}, rivals: []string{restored}},
 		"a copy":                   {name: restored, user: User{Served: old, Copy: true}, rivals: []string{old}},
 		"renamed while it ran":     {name: restored, user: User{Served: old, Renamed: true}},
 		"its pod that was down":    {later: []Claim{renamed}, name: restored, user: User{Served: old}},

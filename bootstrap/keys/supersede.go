@@ -54,7 +54,7 @@ func (u User) Check(h History, unread error, request Request) (needed bool, err 
 	case u.deployment() == "":
 		return false, nil
 	case unread != nil && unnamed:
-		return false, undecided(unread, request)
+		return false, u.undecided(unread, request)
 	case unread != nil:
 		return true, nil
 	case request.Restore && unnamed && u.InPlace(h):
@@ -64,7 +64,7 @@ func (u User) Check(h History, unread error, request Request) (needed bool, err 
 	}
 	_, err = u.resolve(h, request)
 	if err == nil && request.Restore && unnamed && len(gaps) > 0 {
-		err = undecided(u.Ring.Incomplete(gaps), request)
+		err = u.undecided(u.Ring.Incomplete(gaps), request)
 	}
 	return err == nil, err
 }
@@ -74,9 +74,13 @@ func (r *Ring) Incomplete(gaps []string) error {
 	return fmt.Errorf("versions %s of secret %s are disabled or destroyed", strings.Join(gaps, ", "), r.ClaimID())
 }
 
-func undecided(cause error, request Request) error {
+func (u User) undecided(cause error, request Request) error {
+	name := "NAME"
+	if request.Restore { // a rollback's snapshot has no series, and it replaces only this deployment's data
+		name = cmp.Or(request.Series, u.deployment())
+	}
 	return fmt.Errorf("%w: cannot determine which other Vaults have the same keys: %w. Fix that and try again. If the "+
-		"Vault that this one replaces is lost, pass `--supersede %s`", ErrRefused, cause, cmp.Or(request.Series, "NAME"))
+		"Vault that this one replaces is lost, pass `--supersede %s`", ErrRefused, cause, name)
 }
 
 // resolve returns the other deployments that a request names, or ErrRefused if one that may serve is not among them.

@@ -135,6 +135,8 @@ func TestAnUnreadableClaimRequiresAName(t *testing.T) {
 	request := Request{Restore: true, Series: "8d2c085e"}
 	_, err := user.Check(nil, unread, request)
 	g.Expect(err).To(And(MatchError(ErrRefused), MatchError(ContainSubstring("`--supersede 8d2c085e`"))))
+	_, err = user.Check(nil, unread, Request{Restore: true})
+	g.Expect(err).To(MatchError(ContainSubstring("`--supersede " + restored + "`")))
 	request.Named = []string{request.Series}
 	g.Expect(user.Check(nil, unread, request)).To(BeTrue())
 }

@@ -100,11 +100,11 @@ func (u User) Supersession(h History) Supersession {
 	return u.Noted
 }
 
-// returned reports whether the data may serve under its last name, and its present one is one of its earlier names.
-// That follows the reversal of a change of the cluster's CA.
+// returned reports whether the data may serve under its last name, and its present one is free. That is an earlier
+// name after the reversal of a change of the cluster's CA, or a retired one, as in a recurring test of a recovery.
 func (u User) returned(r roster) bool {
-	served := r.get(u.Served)
-	return served.mayServe() && (u.Renamed || served.descendsFrom(r.get(u.deployment())))
+	own, served := r.get(u.deployment()), r.get(u.Served)
+	return served.mayServe() && (u.Renamed || own.retired || served.descendsFrom(own))
 }
 
 // Listed reports whether the claim lists the user. It does not after a change of the cluster's CA.

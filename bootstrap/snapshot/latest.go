@@ -49,6 +49,8 @@ type Catalog struct {
 	All     []Found      // newest first
 	History keys.History // empty if the claim is unreadable
 	Own     string       // the deployment that restores, if it is known
+	// Replaces means that the deployment supersedes another, whose newer snapshot may be the one that the operator wants.
+	Replaces bool
 }
 
 // Author returns the current name of the deployment that took a snapshot. If that is unknown, it returns the series.
@@ -81,7 +83,7 @@ func (c Catalog) Latest() (choices [][]Found) {
 		switch {
 		case len(current) == 0: // the Vault that may serve has taken no snapshot
 			current = []Found{newest}
-		case own == 0, own > 0 && c.History.Author(vaultOf(newest.Cluster)) != "":
+		case own == 0, own > 0 && !c.Replaces && c.History.Author(vaultOf(newest.Cluster)) != "":
 			// Without the start of the claim, a newer snapshot may be from this deployment too, or from its successor.
 			current = current[own : own+1]
 		}

@@ -25,11 +25,13 @@ func TestLatest(t *testing.T) {
 	for name, test := range map[string]struct {
 		later      []keys.Claim
 		unreadable bool
+		replaces   bool
 		own        string
 		want       []string
 		next       string
 	}{
 		"the original of a clone":         {later: []keys.Claim{clone}, own: a, want: []string{"a2"}, next: "a1"},
+		"replacing a newer one":           {later: []keys.Claim{clone}, own: a, replaces: true, want: []string{"b2", "a2"}},
 		"the clone":                       {later: []keys.Claim{clone}, own: b, want: []string{"b2"}, next: "b1"},
 		"neither":                         {later: []keys.Claim{clone}, own: c, want: []string{"b2", "a2"}},
 		"one that is not listed":          {own: c, want: []string{"b2", "a2"}},
@@ -42,6 +44,7 @@ func TestLatest(t *testing.T) {
 		"no claim, and an older one is":   {unreadable: true, own: a, want: []string{"b2", "a2", "a1"}},
 	} {
 		g, catalog := NewWithT(t), Catalog{All: append([]Found{{Name: "foreign", Cluster: "ffffffff"}}, all...), Own: test.own}
+		catalog.Replaces = test.replaces
 		if !test.unreadable {
 			for i, claim := range append([]keys.Claim{{Holder: "vault-0." + a, Phase: keys.Stored}}, test.later...) {
 				catalog.History = append(catalog.History, keys.Signature{Claim: claim, Version: strconv.Itoa(i + 1)})

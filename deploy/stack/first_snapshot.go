@@ -78,7 +78,8 @@ func awaitSnapshot(ctx context.Context, opts Options, read func(context.Context)
 		return nil
 	}
 	return fmt.Errorf("Vault is running in namespace %s, but no snapshot in %s is confirmed: %w. Correct `snapshots` or the "+
-		"permissions, and deploy again, or set `snapshots: none` to run without backups", opts.Namespace, opts.Snapshots, last)
+		"permissions, and deploy again after the sidecar's next attempt, or set `snapshots: none` to run without backups",
+		opts.Namespace, opts.Snapshots, last)
 }
 
 // missingSnapshot returns why the status does not show a current snapshot, or nil. The sidecar postpones the next one

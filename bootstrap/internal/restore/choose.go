@@ -49,7 +49,7 @@ func (r *restore) fetch(ctx context.Context) (*staged, error) {
 
 // catalog reads the claim only if that can affect the choice.
 func (r *restore) catalog(ctx context.Context, all []snapshot.Found) snapshot.Catalog {
-	c := snapshot.Catalog{All: all, Own: keys.DeploymentOf(r.user.Holder)}
+	c := snapshot.Catalog{All: all, Own: keys.DeploymentOf(r.user.Holder), Replaces: len(r.named) > 0}
 	if r.claim != nil || slices.ContainsFunc(all, func(one snapshot.Found) bool { return one.Cluster != all[0].Cluster }) {
 		c.History = r.readClaim(ctx).History
 	}

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
@@ -45,8 +46,11 @@ func Begin(user keys.User, claim Claim, dir *storage.Dir, request keys.Request) 
 		return err
 	}
 	own := keys.DeploymentOf(user.Holder)
-	if request.Restore { // the notes were about other data
+	switch {
+	case request.Restore: // the notes were about other data
 		err = errors.Join(dir.WriteNote(storage.Served, []byte(own)), dir.WriteNote(storage.Superseded, nil))
+	case !needed && slices.Contains(request.Named, withNotes(user, dir).Noted.By): // the claim was deleted
+		err = dir.WriteNote(storage.Superseded, nil)
 	}
 	if err != nil || !needed {
 		return errors.Join(err, dir.WriteNote(storage.TakeOver, nil))
