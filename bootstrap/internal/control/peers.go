@@ -29,7 +29,12 @@ func (s State) PeerAddresses() []string {
 }
 
 // SetPeerAlone records that a peer's sidecar is down.
-func (d Dir) SetPeerAlone() error { return d.Update(func(s *State) { s.PeerAloneAt = time.Now() }) }
+func (d Dir) SetPeerAlone() error {
+	if time.Since(d.State().PeerAloneAt).Abs() < aloneFor/8 { // a flood of requests must not hold the lock
+		return nil
+	}
+	return d.Update(func(s *State) { s.PeerAloneAt = time.Now() })
+}
 
 // PeerAlone reports whether SetPeerAlone was called recently.
 func (s State) PeerAlone() bool { return time.Since(s.PeerAloneAt) < aloneFor }

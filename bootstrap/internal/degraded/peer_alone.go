@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 
@@ -32,10 +33,11 @@ func (w *Watcher) ServeAlone(out http.ResponseWriter, request *http.Request) {
 	}
 }
 
-// ServeStepDown requests the step-down of the leader. The request is not authenticated, so it only makes this sidecar
-// test whether the leader's sidecar is down.
+// ServeStepDown requests the step-down of the leader. The request is not authenticated, so it must come from the
+// leader's pod, and this sidecar tests whether the leader's is down. That alone would also hold during a re-execution.
 func (w *Watcher) ServeStepDown(out http.ResponseWriter, request *http.Request) {
-	err := w.replaceLeader(request.Context())
+	source, _, _ := net.SplitHostPort(request.RemoteAddr) // set by net/http
+	err := w.replaceLeader(request.Context(), source)
 	if err != nil {
 		http.Error(out, err.Error(), http.StatusServiceUnavailable)
 	}
@@ -50,7 +52,7 @@ func (w *Watcher) followedLeader(ctx context.Context) (vault.Leader, error) {
 	return leader, err
 }
 
-func (w *Watcher) replaceLeader(ctx context.Context) error {
+func (w *Watcher) replaceLeader(ctx context.Context, source string) error {
 	locked := w.replacing.TryLock()
 	if !locked {
 		return errors.New("another step-down is in progress")
@@ -67,6 +69,10 @@ func (w *Watcher) replaceLeader(ctx context.Context) error {
 	pod := cmp.Or(connect.PodOf(address), address.Host)
 	if w.Peers[pod] == nil {
 		return fmt.Errorf("the leader %q is not one of the peers", leader.Address)
+	}
+	ip, _ := w.Peers[pod].LostConnections(ctx, 1, slow)
+	if ip != source {
+		return fmt.Errorf("the request is not from the leader's pod, %s", pod)
 	}
 	_, err = delay.Within(ctx, fast, w.Sidecars[pod].Certificate)
 	if err == nil {

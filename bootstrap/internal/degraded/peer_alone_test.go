@@ -1,6 +1,7 @@
 package degraded
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -15,12 +16,13 @@ import (
 func TestOnlyALeaderWithoutItsSidecarIsReplaced(t *testing.T) {
 	const leader = "https://vault-1.vault-internal:8200"
 	for name, c := range map[string]struct {
-		follows                           string
+		follows, source                   string
 		sidecarRuns, replaced, isStopping bool
 		refusal                           string
 	}{
 		"its sidecar is down":    {follows: leader},
 		"its sidecar responds":   {follows: leader, sidecarRuns: true, refusal: "responds"},
+		"another pod asks":       {follows: leader, source: "192.0.2.1", refusal: "not from the leader"},
 		"it has stepped down":    {follows: leader, replaced: true, refusal: "not active"},
 		"this pod is stopping":   {follows: leader, isStopping: true, refusal: "stopping"},
 		"this pod has no leader": {refusal: "not one of the peers"},
@@ -45,8 +47,9 @@ func TestOnlyALeaderWithoutItsSidecarIsReplaced(t *testing.T) {
 			if c.isStopping {
 				supervisortest.BeginStop(t, r.Control)
 			}
-			response := httptest.NewRecorder()
-			r.ServeStepDown(response, httptest.NewRequest(http.MethodPost, "/", nil))
+			response, request := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil)
+			request.RemoteAddr = cmp.Or(c.source, "127.0.0.1") + ":1234"
+			r.ServeStepDown(response, request)
 			g.Expect(response.Body.String()).To(ContainSubstring(c.refusal))
 			g.Expect(response.Code == http.StatusOK).To(Equal(c.refusal == ""))
 			g.Expect(stepDowns.Load() == 1).To(Equal(c.refusal == ""))

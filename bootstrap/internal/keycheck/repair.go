@@ -67,6 +67,9 @@ func repairable(f machine.Facts) bool {
 // watch looks for a defect of this pod, and restarts Vault to repair it.
 func (c *Checker) watch(ctx context.Context, now time.Time) {
 	f := c.facts.Load()
+	if f != nil && f.Rotating && f.Role == machine.Active {
+		c.noteOwnKey(ctx)
+	}
 	if f == nil || !repairable(*f) || now.Before(c.pausedUntil) {
 		c.fitSince = time.Time{}
 		return
@@ -111,6 +114,16 @@ func (c *Checker) watch(ctx context.Context, now time.Time) {
 		found.why += ". This pod is waiting: " + err.Error()
 	}
 	c.Board.Warn(status.RestartNeeded, found.why)
+}
+
+// noteOwnKey records the encryption key that this Vault has created, in case it is a standby when the rotation ends.
+func (c *Checker) noteOwnKey(ctx context.Context) {
+	state := c.Control.KeyState()
+	entries, err := c.readEntries(ctx)
+	if err == nil && entries.Term() > state.Term {
+		state.Term = entries.Term()
+		_ = c.Control.SetKeyState(state) // a failure costs at most a restart of this standby
+	}
 }
 
 // missedKey finds a standby that lacks the newest encryption key, and would seal itself if it were elected. Vault gets
