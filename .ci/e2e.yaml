@@ -57,7 +57,7 @@
     - {estimate: 9, run: TestSweepOldVaultShamir}
     - {estimate: 9, run: TestSweepKMS}
     - {estimate: 5, run: TestSweepTornRekey}
-    - {estimate: 5, run: TestSweepOldVaultTornRekey}
+    - {estimate: 7, run: TestSweepOldVaultTornRekey|TestSweepJoinAfterATornRekey}
 
 - name: robustness
   purpose: Random operations, faults and mistakes lose no keys and no write, and stop no Vault without its name.

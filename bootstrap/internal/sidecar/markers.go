@@ -36,6 +36,9 @@ func (s *Sidecar) readMarkers() error {
 		f.KeysSaved = false
 		return err
 	}
+	if !mark.At.Equal(s.markedAt) { // Vault may have started with the marker of an earlier, failed restore
+		s.markedAt, f.StartedLoaded = mark.At, false
+	}
 	cluster := ""
 	if f.Answers {
 		cluster = s.last.Cluster

@@ -266,3 +266,24 @@ func TestPodDeletionFailureIsReported(t *testing.T) {
 		t.Error("deleting the pod was never tried")
 	}
 }
+
+// A Vault with auto-unseal that is not restarted after its restore accepts no peer.
+func TestARepeatedRestoreRequiresItsOwnRestart(t *testing.T) {
+	dir, err := storage.Open(t.TempDir())
+	must(t, err)
+	s := &Sidecar{o: Options{Markers: dir}}
+	mark := storage.Fresh{Purpose: storage.Restore, Loaded: true, At: time.Now()}
+	must(t, dir.Begin(mark))
+	must(t, s.readMarkers())
+	s.facts.StartedLoaded = true
+	must(t, s.readMarkers())
+	if !s.facts.StartedLoaded {
+		t.Error("the restart of the same restore was forgotten")
+	}
+	mark.At = mark.At.Add(time.Minute)
+	must(t, dir.Begin(mark))
+	must(t, s.readMarkers())
+	if s.facts.StartedLoaded {
+		t.Error("the restart of an earlier restore counts")
+	}
+}

@@ -118,6 +118,7 @@ type Sidecar struct {
 	tokens         map[string]time.Time // the last value passed to TokensLast
 	incomplete     bool                 // provisioning was found incomplete
 	settled        bool                 // an unsealed Vault's storage has no markers
+	markedAt       time.Time            // of the storage marker that was last read
 	heldAt         time.Time            // when the hold was first checked after Vault sealed
 	open           bool                 // Vault was unsealed at the last poll
 	deleteAt       time.Time            // earliest time to delete this pod again
