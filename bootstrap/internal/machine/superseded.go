@@ -18,7 +18,8 @@ var supersededRows = []Row{
 	{Name: "cloned", State: Blocked, Step: Ask, Pace: Slow, When: func(f Facts) bool { return f.asks() && f.Cloned },
 		Why: func(f Facts) string {
 			return "this data last served as the Vault " + f.Predecessor + ", which is still running, so this Vault stays " +
-				"sealed. If it is a clone, remove it with `vaultproof remove --data`. To stop " + f.Predecessor +
+				"sealed. If it is a clone, remove it with `vaultproof remove --context CONTEXT -n NAMESPACE --data`. " +
+				"To stop " + f.Predecessor +
 				" and serve this data instead, run: " + bootstrapCommand(f) + " take-over --supersede " + f.Predecessor
 		}},
 	{Name: "renamed", State: Waiting, Step: Ask, Pace: Slow, When: Facts.asks, Why: func(f Facts) string {

@@ -49,7 +49,8 @@ func (r *restore) checkVersion(ctx context.Context, s *staged) error {
 		return nil
 	}
 	refusal := fmt.Errorf("%w: it is from Vault %s, but this pod runs Vault %s. Remove this empty stack with "+
-		"`vaultproof remove --data`, set `vaultVersion: %[2]s` in stack.yaml, run `vaultproof deploy --for-restore`, and "+
+		"`vaultproof remove --context CONTEXT -n NAMESPACE --data`, "+
+		"set `vaultVersion: %[2]s` in stack.yaml, run `vaultproof deploy --for-restore`, and "+
 		"restore again", ErrVersion, taken, running)
 	switch {
 	case running.LessThan(taken):

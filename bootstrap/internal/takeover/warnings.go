@@ -31,7 +31,8 @@ func (w *Watcher) warn(user keys.User, history keys.History, unread error, vault
 
 func secondVault(user keys.User, rivals []string) string {
 	return fmt.Sprintf("two Vaults may be serving from the same data: this one (%s) and %s. If this one is a clone or was "+
-		"restored by mistake, remove it with `vaultproof remove --data`. If this one must serve, or the other no longer "+
+		"restored by mistake, remove it with `vaultproof remove --context CONTEXT -n NAMESPACE --data`. "+
+		"If this one must serve, or the other no longer "+
 		"exists, as after a change of the cluster's CA, run `bootstrap take-over --supersede %s` in this pod",
 		keys.DeploymentOf(user.Holder), strings.Join(rivals, " and "), strings.Join(rivals, ","))
 }
