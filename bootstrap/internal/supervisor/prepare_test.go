@@ -3,7 +3,6 @@ package supervisor
 import (
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	. "github.com/onsi/gomega"
@@ -44,18 +43,18 @@ func TestOnlyFreshStorageIsEmptiedOnRequest(t *testing.T) {
 }
 
 func TestAVaultWithAutoUnsealWaitsForItsSidecar(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
-		f.setRole(true)
-		f.env["VAULTPROOF_AUTO_UNSEAL"] = "true"
-		prepared := make(chan error, 1)
-		go func() { prepared <- f.prepare(t.Context()) }()
-		time.Sleep(10 * time.Second)
-		f.Expect(prepared).NotTo(Receive())
-		f.Expect(f.control.AwaitsStart()).To(BeTrue())
-		f.Expect(f.control.ActiveSince()).To(BeZero(), "the role of the previous process")
+	f := newFake(t)
+	f.setRole(true)
+	f.env["VAULTPROOF_AUTO_UNSEAL"] = "true"
+	prepared := make(chan error, 1)
+	go func() { prepared <- f.prepare(t.Context()) }()
+	f.Eventually(f.control.SupervisorRuns, time.Minute).Should(BeTrue())
+	f.Consistently(prepared).ShouldNot(Receive())
+	f.Expect(f.control.AwaitsStart()).To(BeTrue())
+	f.Expect(f.control.ActiveSince()).To(BeZero(), "the role of the previous process")
+	f.Expect(f.control.KeyEntries(t.Context())).Error().To(MatchError(ContainSubstring("vault.db")), "it reads the file")
 
-		f.Expect(f.control.Start()).To(Succeed())
-		f.Expect(<-prepared).To(Succeed())
-	})
+	f.Expect(f.control.Start()).To(Succeed())
+	f.Expect(<-prepared).To(Succeed())
+	f.Expect(f.control.SupervisorRuns()).To(BeFalse())
 }
