@@ -56,7 +56,7 @@
     - {estimate: 9, run: TestSweepOldVaultKMS}
     - {estimate: 9, run: TestSweepOldVaultShamir}
     - {estimate: 9, run: TestSweepKMS}
-    - {estimate: 5, run: TestSweepTornRekey}
+    - {estimate: 7, run: TestSweepTornRekey|TestSweepLostLeadership|TestSweepOnePod}
     - {estimate: 7, run: TestSweepOldVaultTornRekey|TestSweepJoinAfterATornRekey}
 
 - name: robustness

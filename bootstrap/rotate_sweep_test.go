@@ -23,6 +23,17 @@ func TestSweepOldVaultKMS(t *testing.T)    { sweep(t, testprogram.OldVault(t), t
 func TestSweepTornRekey(t *testing.T)         { sweepTornRekey(t, testprogram.Vault(t)) }
 func TestSweepOldVaultTornRekey(t *testing.T) { sweepTornRekey(t, testprogram.OldVault(t)) }
 
+func TestSweepLostLeadership(t *testing.T) {
+	t.Parallel()
+	loseLeadershipInARotation(t)
+}
+
+// The rekey ends after each of its critical writes, and the only pod restarts before its sidecar has noticed.
+func TestSweepOnePod(t *testing.T) {
+	t.Parallel()
+	newRotationRig(t, 1, "", false).tearEachWrite(t)
+}
+
 func sweepTornRekey(t *testing.T, vault string) {
 	t.Parallel()
 	if vault == "" {

@@ -84,7 +84,7 @@ func Parse(fs *flag.FlagSet, args []string, env func(string) (string, bool)) err
 	for _, name := range mountedFlags {
 		file := fs.Lookup(name)
 		if dir != nil && file != nil {
-			errs = append(errs, file.Value.Set(mounted.Dir(dir.Value.String()).Copy(file.Value.String())))
+			errs = append(errs, file.Value.Set(mounted.Dir(dir.Value.String()).Resolve(file.Value.String())))
 		}
 	}
 	return errors.Join(errs...)

@@ -31,6 +31,19 @@ func (d Dir) Copy(source string) string {
 	return filepath.Join(string(d), absolute)
 }
 
+// Resolve is like Copy, but returns a file that the running sidecar does not copy, such as one that an operator passes to
+// a command.
+func (d Dir) Resolve(source string) string {
+	exists := func(path string) bool {
+		_, err := os.Stat(path)
+		return err == nil
+	}
+	if exists(string(d)) && exists(source) && !exists(d.Copy(source)) {
+		return source
+	}
+	return d.Copy(source)
+}
+
 // Source reverses Copy.
 func (d Dir) Source(copied string) string {
 	if d == "" {
