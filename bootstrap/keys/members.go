@@ -20,7 +20,7 @@ type member struct {
 	stopped  Supersession
 }
 
-// Supersession is the signature that stopped a deployment. The zero value means that there is none.
+// Supersession is the signature that stopped a deployment. It is zero unless the deployment is superseded.
 type Supersession struct {
 	By      string `json:"by"` // a deployment
 	Version int    `json:"version"`

@@ -25,7 +25,7 @@ type Request struct {
 	Named []string `json:"named,omitempty"`
 	// Seen is the newest version of the claim when the request was checked, or 0 if the claim was unreadable.
 	Seen int `json:"seen,omitempty"`
-	// Series is that of the snapshot to restore. It names the lost Vault if the claim cannot.
+	// Series identifies who took the snapshot to restore. It names the lost Vault if the claim cannot.
 	Series string `json:"-"`
 }
 

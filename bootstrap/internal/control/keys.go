@@ -26,7 +26,7 @@ func (d Dir) KeyEntries(ctx context.Context) (barrier.Entries, error) {
 	return r.KeyEntries, nil
 }
 
-// KeyState is what the sidecar knows about the keys of Vault's current process. The supervisor resets it before Vault
+// KeyState is the sidecar's record of the keys of Vault's current process. The supervisor resets it before Vault
 // starts, and only the sidecar writes it after that.
 type KeyState struct {
 	// Term is the newest encryption key that the process is known to have, or 0 if it started without data.

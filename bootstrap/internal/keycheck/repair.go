@@ -32,7 +32,7 @@ const (
 	reexamineInterval = 30 * time.Second
 )
 
-// defect is a reason to restart this pod's Vault. The zero value means that there is none.
+// defect is a reason to restart this pod's Vault. The zero value means that no restart is needed.
 type defect struct {
 	why string
 	// torn means that the restart repairs the storage, and blocked that it would not help.

@@ -116,7 +116,7 @@ func (w *world) newestSnapshot(d *deployment, after time.Time) (savedSnapshot, e
 			return found, nil
 		}
 	}
-	return savedSnapshot{}, errors.Join(errors.New("there is none"), d.describe())
+	return savedSnapshot{}, errors.Join(errors.New("no such snapshot exists"), d.describe())
 }
 
 // lastWrittenBy excludes the snapshots of a clone, or of a restore elsewhere, which also have the earlier writes.

@@ -168,8 +168,12 @@ func (s scene) damageFile(change func(files map[string]string, name string)) fun
 	name := names[s.variant/len(volumes)%len(names)]
 	s.w.logf("the file is %s/%s", volume, name)
 	change(all[volume], name)
+	return d.publishDamaged(volume, all[volume])
+}
+
+func (d *deployment) publishDamaged(volume string, files map[string]string) (undo func()) {
 	d.filesDamaged.Store(true)
-	d.publish(volume, all[volume])
+	d.publish(volume, files)
 	return func() {
 		d.publishFiles()
 		d.filesDamaged.Store(false)
@@ -188,12 +192,7 @@ func updateHalf(s scene) func() {
 	d := s.pod.d
 	files := d.files()["tls"]
 	files["tls.crt"] = string(d.issue().Cert)
-	d.filesDamaged.Store(true)
-	d.publish("tls", files)
-	return func() {
-		d.publishFiles()
-		d.filesDamaged.Store(false)
-	}
+	return d.publishDamaged("tls", files)
 }
 
 func fillVolume(s scene) func() {

@@ -22,7 +22,7 @@ import (
 const (
 	// commandTimeout exceeds the two minutes for which a rotation can wait.
 	commandTimeout = 4 * time.Minute
-	// reactionTime is how long advice must persist. Nobody follows that of a state which passes by itself.
+	// reactionTime is how long advice must persist. An operator does not act on a transient state.
 	reactionTime = 5 * time.Second
 	// repeats is how often the operator runs a command again, without a fault and with a healthy Vault.
 	repeats = 2
