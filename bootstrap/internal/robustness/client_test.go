@@ -39,7 +39,9 @@ type client struct {
 }
 
 func (d *deployment) vault(ip, token string) *api.Client {
-	config := &api.Config{Address: "https://" + ip + ":8200", HttpClient: &http.Client{Transport: d.http.Transport, Timeout: d.http.Timeout}}
+	config := &api.Config{
+		Address: "https://" + ip + ":8200", HttpClient: &http.Client{Transport: d.http.Transport, Timeout: d.http.Timeout},
+	}
 	c, err := vaultclient.New(config, token)
 	d.w.ok(err)
 	return c

@@ -68,7 +68,8 @@ func (p *pod) servesCertificate(pair issuer.Keypair) error {
 	if err != nil {
 		return err
 	}
-	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: writeTimeout}, "tcp", p.ip+":8200", p.d.http.Transport.(*http.Transport).TLSClientConfig)
+	config := p.d.http.Transport.(*http.Transport).TLSClientConfig
+	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: writeTimeout}, "tcp", p.ip+":8200", config)
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,8 @@ const (
 )
 
 var (
-	commandAdvice = regexp.MustCompile(`bootstrap ((?:rotate|break-glass|take-over|recover-quorum)(?: --[a-z-]+(?: (?:vault[\w@,.-]*\w|[0-9a-f]{8}[\w.]*\b))?)*)`)
+	commandAdvice = regexp.MustCompile(`bootstrap ((?:rotate|break-glass|take-over|recover-quorum)` +
+		`(?: --[a-z-]+(?: (?:vault[\w@,.-]*\w|[0-9a-f]{8}[\w.]*\b))?)*)`)
 	flagAdvice    = regexp.MustCompile(`(--from|--supersede) ((?:vault|[0-9a-f]{8})[\w@,.-]*\w)`)
 	volumeAdvice  = regexp.MustCompile(`delete the PVC of (vault-\d) and then the pod`)
 	restartAdvice = regexp.MustCompile(`delete this pod|delete only the pod`)
