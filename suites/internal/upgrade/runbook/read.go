@@ -47,10 +47,14 @@ func Of(ctx context.Context, t *target.Target, image, kubeconfig string) (v Vaul
 			files, _ := t.ConfigFiles(ctx)
 			v.readAddresses(c, files, listener{service: set.Spec.ServiceName, port: t.Port(), tls: !t.Plaintext})
 		case c.Name == t.SidecarContainer && folder != "":
-			v.Sidecar, v.Folder, v.AuditFiles = c.Name, folder, auditFiles(c)
+			v.Sidecar, v.Folder = c.Name, folder
 		}
 	}
-	if v.Sidecar != "" || v.Storage != raft {
+	if v.Storage != raft {
+		return v, nil
+	}
+	v.readAuditFiles(ctx, t, set)
+	if v.Sidecar != "" {
 		return v, nil
 	}
 	return v, v.readSeal(ctx, t, traits.Unsealer)

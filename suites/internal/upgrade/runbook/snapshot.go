@@ -54,16 +54,9 @@ func (v Vault) unsavedMarker() string { return localFile(v.Snapshot + ".unsaved"
 func (v Vault) saveCurrentStep() Step {
 	why := "To roll back, first save the current data if Vault still responds. " +
 		"The pre-upgrade snapshot does not contain later writes"
-	chain := []string{"touch " + v.unsavedMarker(), verifyTarget}
-	definitions := []string{defineChecksum, defineVerifySnapshot, v.defineSaveSnapshot(), defineUnusedName, v.defineConfirmCluster()}
-	if len(v.AuditFiles) > 0 {
-		why += ". This also copies the audit files, which are deleted with the data"
-		chain, definitions = append(chain, saveAuditFiles), append(definitions, v.defineSaveAuditFiles())
-	} else {
-		why += ". If an audit device writes to a data volume, copy its files now"
-	}
-	chain = append(chain, `{ save_snapshot "$(unused_name after-upgrade)" || `+confirmUnsaved+"; }", "rm "+v.unsavedMarker())
 	return v.step(why, readToken,
-		all("No snapshot of the current data was saved. Fix the error above and repeat this step.", chain...),
-	).using(definitions...)
+		all("No snapshot of the current data was saved. Fix the error above and repeat this step.",
+			"touch "+v.unsavedMarker(), verifyTarget,
+			`{ save_snapshot "$(unused_name after-upgrade)" || `+confirmUnsaved+"; }", "rm "+v.unsavedMarker()),
+	).using(defineChecksum, defineVerifySnapshot, v.defineSaveSnapshot(), defineUnusedName, v.defineConfirmCluster())
 }
