@@ -36,7 +36,7 @@ type Settings struct {
 	Digests      string            `yaml:"digests"`
 	VaultVersion string            `yaml:"vaultVersion"`
 	Namespace    string            `yaml:"namespace"`
-	Zones        int               `yaml:"zones" fraction:"warn"`
+	Zones        int               `yaml:"zones"`
 	NodeSelector map[string]string `yaml:"nodeSelector"` // nil is the default, and not the same as empty
 	Tolerations  []Toleration      `yaml:"tolerations"`
 	Autoscaled   bool              `yaml:"autoscaled"`
@@ -89,12 +89,15 @@ const (
 const largestFile = bounded.LargestText
 
 // settingsFormat does not validate the settings, because flags may complete or override the file.
-var settingsFormat = bounded.Format[Settings]{Name: "stack file", Example: "host: vault.example.com", Identity: []string{"namespace"}, Strict: true}
+var settingsFormat = bounded.Format[Settings]{Name: "stack file", Example: "host: vault.example.com"}
 
 // read reads a stack file. The Source locates its fields, for errors that are found later.
 func read(path string) (s Settings, source *bounded.Source, err error) {
 	format := settingsFormat
-	format.Check = func(parsed *bounded.Source, _ *Settings) error { source = parsed; return nil }
+	format.Check = func(parsed *bounded.Source, _ *Settings) error {
+		source = parsed
+		return parsed.CheckSelectors("namespace")
+	}
 	if s, err = format.Load(path); err != nil {
 		return s, nil, err
 	}

@@ -2,6 +2,7 @@ package target
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,55 +37,38 @@ func checkTokenFile(path string) (string, error) {
 	return filepath.Abs(bounded.ExpandHome(path))
 }
 
-// readCredentials reads tokenFile and sharesFile. A file without a usable secret is a warning, because most checks need
-// neither and released versions ran with such a file. The operations that need the secret report the problem.
-func (t *Target) readCredentials(file File) error {
+// readCredentials reads tokenFile and sharesFile. An unusable file is an error: a run would otherwise skip the checks
+// that need it, or replace the user's token with a more privileged one.
+func (t *Target) readCredentials(file File) (err error) {
 	if file.TokenFile != "" {
-		content, err := file.readSecret("tokenFile", file.TokenFile)
+		t.admin, err = secretfile.ReadToken("tokenFile", file.path(file.TokenFile))
 		if err != nil {
-			return err
+			return file.secretError(fmt.Errorf("%w: %s", err, createToken))
 		}
-		defer clear(content)
-		t.admin, err = secretfile.ParseToken(content)
+		t.recordFound(adminToken, file.TokenFile)
+	}
+	if file.SharesFile != "" {
+		t.fileKeys, err = secretfile.ReadKeys("sharesFile", file.path(file.SharesFile))
 		if err != nil {
-			t.adminErr = fmt.Errorf("tokenFile %s %w: %s", file.path(file.TokenFile), err, createToken)
-			bounded.Warn(t.adminErr.Error())
-			t.recordMissing(adminToken, t.adminErr.Error())
-		} else {
-			t.recordFound(adminToken, file.TokenFile)
+			return file.secretError(err)
 		}
-	}
-	if file.SharesFile == "" {
-		return nil
-	}
-	content, err := file.readSecret("sharesFile", file.SharesFile)
-	if err != nil {
-		return err
-	}
-	defer clear(content)
-	var ignored []string
-	t.fileKeys, ignored, err = secretfile.ParseKeys(content)
-	name := "sharesFile " + file.path(file.SharesFile)
-	for _, line := range ignored {
-		bounded.Warn(name + ": " + line)
-	}
-	if err == nil {
 		t.recordFound(unsealKeys, file.SharesFile)
-		return nil
 	}
-	t.fileKeysErr = fmt.Errorf("%s %w: write one unseal key on each line, or save the output of `vault operator init`", name, err)
-	if errors.Is(err, secretfile.ErrEmpty) {
-		return t.fileKeysErr
-	}
-	bounded.Warn(t.fileKeysErr.Error())
-	t.recordMissing(unsealKeys, t.fileKeysErr.Error())
 	return nil
 }
 
-// unusableToken returns an error if tokenFile contains something other than a token, or the login failed. The user
-// chose that token, so a more privileged one must not replace it. An empty file means that there is no token.
+// secretError adds where a missing file was expected. It cannot repeat the path, which may be the secret itself.
+func (f File) secretError(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w; a relative path in the target file starts at %s", err, cmp.Or(f.dir, "."))
+	}
+	return err
+}
+
+// unusableToken returns an error if the login failed. The user chose that token, so a more privileged one must not
+// replace it.
 func (t *Target) unusableToken() error {
-	if t.adminErr == nil || errors.Is(t.adminErr, secretfile.ErrEmpty) {
+	if t.adminErr == nil {
 		return nil
 	}
 	return fmt.Errorf("%w: %w", ErrNoPrivilege, t.adminErr)

@@ -3,7 +3,6 @@ package target
 import (
 	"bytes"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -66,28 +65,20 @@ func TestCheckFilesDoesNotRepeatASecret(t *testing.T) {
 	}
 }
 
-func TestUnusableFilesAreReportedWhereTheyAreNeeded(t *testing.T) {
-	for content, want := range map[string]string{"\n": "is empty", "null\n": `contains "null"`} {
-		var vault Target
-		if err := vault.readCredentials(File{TokenFile: writeFile(t, content)}); err != nil {
-			t.Fatalf("%q: %v, want only a warning", content, err)
+// The files are read before the cluster is contacted, so the configuration is never used.
+func TestUnusableFilesAreRefused(t *testing.T) {
+	for _, c := range []struct{ field, content, want string }{
+		{"tokenFile", "\n", "is empty"},
+		{"tokenFile", "null\n", `contains "null"`},
+		{"sharesFile", "\n", "is empty"},
+		{"sharesFile", "ask jane\n", "unseal key"},
+	} {
+		opts := Options{File: writeFile(t, c.field+": "+writeFile(t, c.content))}
+		_, err := Find(t.Context(), &rest.Config{Host: "https://127.0.0.1:1"}, opts)
+		for _, err := range []error{err, opts.CheckFiles()} {
+			testutil.WantError(t, c.content, err, c.field)
+			testutil.WantError(t, c.content, err, c.want)
 		}
-		_, provisioner := vault.ProvisionerToken(t.Context())
-		for _, got := range []string{fmt.Sprint(provisioner), fmt.Sprint(vault.WithRoot(t.Context(), nil)), vault.Unseen()[adminToken]} {
-			if !strings.Contains(got, want) {
-				t.Errorf("%q: got %q, want %q", content, got, want)
-			}
-		}
-	}
-	var vault Target
-	if err := vault.readCredentials(File{SharesFile: writeFile(t, "ask jane\n")}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := vault.KeyHolder(); err == nil || !strings.Contains(err.Error(), "contains no unseal key") {
-		t.Errorf("KeyHolder: %v", err)
-	}
-	if _, err := vault.SealShares(t.Context(), 1); !errors.Is(err, ErrNoPrivilege) || !strings.Contains(err.Error(), "contains no unseal key") {
-		t.Errorf("SealShares: %v", err)
 	}
 }
 

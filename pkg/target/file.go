@@ -108,15 +108,14 @@ type FileCustody struct {
 }
 
 var fileFormat = bounded.Format[File]{
-	Name:     "target file",
-	Example:  "namespace: vault",
-	Identity: []string{"namespace", "statefulSet", "deployment", "services", "unsealer"},
-	IfEmpty:  "everything is discovered",
-	Check:    checkFile,
+	Name:    "target file",
+	Example: "namespace: vault",
+	IfEmpty: "everything is discovered",
+	Check:   checkFile,
 }
 
 // LoadFile reads and validates a target file. Its errors are one line that names the file, the line, the field and the
-// fix. Input that has no effect is logged as a warning.
+// fix.
 func LoadFile(path string) (File, error) {
 	f, err := fileFormat.Load(path)
 	if err != nil {
@@ -134,6 +133,9 @@ var storageForm = regexp.MustCompile(`^[a-z0-9_-]+$`)
 
 // checkFile rejects invalid values and fields that contradict each other.
 func checkFile(s *bounded.Source, f *File) error {
+	if err := s.CheckSelectors("namespace", "statefulSet", "deployment"); err != nil {
+		return err
+	}
 	f.Storage = strings.ToLower(f.Storage)
 	caSources := 0
 	for _, location := range []string{f.TLS.CAFile, f.TLS.CAConfigMap, f.TLS.CASecret} {
@@ -167,8 +169,7 @@ func checkFile(s *bounded.Source, f *File) error {
 		{"namespace", f.Namespace}, {"statefulSet", f.StatefulSet}, {"deployment", f.Deployment}, {"container", f.Container},
 	} {
 		if field, name := object[0], object[1]; name != "" && len(validation.IsDNS1123Subdomain(name)) > 0 {
-			s.Warnf(field, "%s %q is not a valid Kubernetes name and matches nothing: use lowercase letters, digits and dashes",
-				field, name)
+			return s.Errorf(field, "invalid %s %q: use lowercase letters, digits and dashes", field, name)
 		}
 	}
 	for i, in := range f.Ingress {

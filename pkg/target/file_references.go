@@ -1,7 +1,6 @@
 package target
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,10 +27,12 @@ func (o Options) CheckFiles() error {
 	if err != nil {
 		return err
 	}
+	if err := new(Target).readCredentials(file); err != nil {
+		return err
+	}
+	file.TokenFile, file.SharesFile = "", ""
 	for _, ref := range file.references() {
-		content, err := ref.read(ref.field, *ref.path)
-		clear(content)
-		if err != nil {
+		if _, err := file.read(ref.field, *ref.path); err != nil {
 			return err
 		}
 	}
@@ -50,22 +51,21 @@ func (o Options) file() (File, error) {
 type reference struct {
 	field string
 	path  *string
-	read  func(field, name string) ([]byte, error)
 }
 
 // references returns those that are set.
 func (f *File) references() []reference {
 	all := []reference{
-		{"tokenFile", &f.TokenFile, f.readSecret},
-		{"sharesFile", &f.SharesFile, f.readSecret},
-		{"tls.caFile", &f.TLS.CAFile, f.read},
+		{"tokenFile", &f.TokenFile},
+		{"sharesFile", &f.SharesFile},
+		{"tls.caFile", &f.TLS.CAFile},
 	}
 	if f.Custody != nil {
-		all = append(all, reference{"custody.caFile", &f.Custody.CAFile, f.read})
+		all = append(all, reference{"custody.caFile", &f.Custody.CAFile})
 	}
 	for i, probe := range f.Probes {
 		if probe.HTTP != nil {
-			all = append(all, reference{fmt.Sprintf("probes[%d].http.caFile", i), &probe.HTTP.CAFile, f.read})
+			all = append(all, reference{fmt.Sprintf("probes[%d].http.caFile", i), &probe.HTTP.CAFile})
 		}
 	}
 	return slices.DeleteFunc(all, func(ref reference) bool { return *ref.path == "" })
@@ -83,16 +83,6 @@ func (f File) read(field, name string) ([]byte, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s of the target file must be the path of a file, not its content", field)
-	}
-	return content, nil
-}
-
-// readSecret reads the token or key file that a field names.
-func (f File) readSecret(field, name string) ([]byte, error) {
-	content, err := secretfile.Read(f.path(name))
-	if err != nil {
-		return nil, fmt.Errorf("cannot read %s of the target file (%w): set it to the path of a file, "+
-			"not to the secret itself; a relative path starts at %s", field, err, cmp.Or(f.dir, "."))
 	}
 	return content, nil
 }

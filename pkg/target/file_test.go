@@ -94,6 +94,9 @@ func TestBadTargetFilesAreOneClearSentence(t *testing.T) {
 		"line 3: namespace is already set on line 1":                                                       "namespace: a\nport: 1\nNamespace: b\n",
 		"line 2: unsealer is already set on line 1":                                                        "unsealer: operator\nUnsealer: none\n",
 		"line 3: namespace is in a second YAML document":                                                   "tokenFile: t\n---\nnamespace: staging\n",
+		`line 2: invalid statefulSet "keeper."`:                                                            "namespace: vault\nstatefulSet: keeper.\n",
+		`line 3: unknown field "sharesFlie"`:                                                               "namespace: a\n---\nsharesFlie: keys\n",
+		"line 1: namespace has no value":                                                                   "namespace:\n",
 		"line 1: invalid YAML":                                                                             "namespace: [a\n",
 		"line 2: invalid port 70000":                                                                       "namespace: a\nport: 70000\n",
 		"line 1: port must be an integer":                                                                  "port: https\n",
@@ -115,13 +118,6 @@ func TestBadTargetFilesAreOneClearSentence(t *testing.T) {
 	}
 	if _, err := LoadFile(filepath.Join(t.TempDir(), "none.yaml")); err == nil || !strings.Contains(err.Error(), "cannot read the target file") {
 		t.Errorf("no file: %v", err)
-	}
-}
-
-func TestInvalidNamesCauseAWarning(t *testing.T) {
-	_, warnings, err := fileFormat.Parse("vault.yaml", []byte("namespace: vault\nstatefulSet: keeper.\n"))
-	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], `line 2: statefulSet "keeper." is not a valid Kubernetes name`) {
-		t.Errorf("warnings %q (%v)", warnings, err)
 	}
 }
 

@@ -168,10 +168,9 @@ type Target struct {
 
 	keyStore        custody.Config  // the settings of Custody, without credentials
 	admin           custody.Payload // the token in tokenFile; may be nil
-	adminErr        error           // why tokenFile or the login has no token
+	adminErr        error           // why the login has no token
 	session         *loginSession   // nil unless admin is from a login
 	fileKeys        [][]byte        // the unseal keys in sharesFile
-	fileKeysErr     error           // why sharesFile has no unseal key
 	unsealer        string          // the unsealer in the target file
 	relied          string          // the unsealer given to RelyOn
 	templates       bool            // set by TrustTemplates

@@ -40,9 +40,6 @@ type KeyHolder struct {
 
 // KeyHolder returns a KeyHolder for the pods as they are now, sealed ones included.
 func (t *Target) KeyHolder() (*KeyHolder, error) {
-	if t.fileKeysErr != nil {
-		return nil, t.fileKeysErr
-	}
 	if len(t.fileKeys) == 0 {
 		return nil, errors.New("unsealing pods requires the unseal keys: set sharesFile in the --target file")
 	}

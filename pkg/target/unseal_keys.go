@@ -24,9 +24,6 @@ func (t *Target) shares(ctx context.Context) (ceremony.Shares, error) {
 	if len(t.fileKeys) > 0 {
 		return t.copyFileKeys, nil
 	}
-	if t.fileKeysErr != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoPrivilege, t.fileKeysErr)
-	}
 	names, err := t.CustodySecrets(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the operation requires the unseal keys, from the key store or from sharesFile in a target file: %w",

@@ -24,12 +24,8 @@ const (
 // errors, keeps no positions, and converts or drops input without notice.
 type decoder struct {
 	*Source
-	example  string
-	identity []string
-	strict   bool
-	values   int
-	// truncate is set in an int field with the tag fraction:"warn", which a released version rounded down.
-	truncate bool
+	example string
+	values  int
 	// listExample is the tag example of the current field, which shows the format of a list's values.
 	listExample string
 }
@@ -156,25 +152,13 @@ func (d *decoder) fields(n *yaml.Node, to reflect.Value, parent string) error {
 		known := slices.DeleteFunc(names, func(name string) bool { return name == "" })
 		return d.errorAt(entries[i].line, "unknown field %.60q in %s%s: valid fields are %s", Redact(entries[i].name), describe(parent), d.punctuation(entries[i].line), strings.Join(known, ", "))
 	}
-	// Of two spellings of a field, released versions used the one that sorts last.
-	slices.SortFunc(entries, func(a, b entry) int { return strings.Compare(a.name, b.name) })
-	seen := map[int]entry{}
 	for _, e := range entries {
 		i := index(e)
 		field := join(parent, names[i])
-		if other, repeated := seen[i]; repeated {
-			top, _, _ := strings.Cut(field, ".")
-			same := e.value.Kind == yaml.ScalarNode && e.value.Value == other.value.Value
-			if d.strict || containsFold(d.identity, top) && !same {
-				return d.errorAt(max(e.line, other.line), "%s is already set on line %d: remove one of them", field, min(e.line, other.line))
-			}
-			d.warnAt(other.line, "%s is also set on line %d, which takes precedence: remove one of them", field, e.line)
+		if other, repeated := d.lines[field]; repeated { // in another case
+			return d.errorAt(max(e.line, other), "%s is already set on line %d: remove one of them", field, min(e.line, other))
 		}
-		if e.value.Value == "" && isNull(e.value) && containsFold(d.identity, field) { // as a template leaves it
-			d.warnAt(e.line, "%s has no value, so the default is used: set it, or remove the line", field)
-		}
-		seen[i], d.lines[field] = e, e.line
-		d.truncate = to.Type().Field(i).Tag.Get("fraction") == "warn"
+		d.lines[field], d.blank[field] = e.line, e.value.Value == "" && isNull(e.value)
 		d.listExample = to.Type().Field(i).Tag.Get("example")
 		if err := d.value(e.value, to.Field(i), field); err != nil {
 			return err
@@ -246,7 +230,7 @@ func (d *decoder) text(n *yaml.Node, to reflect.Value, field string) error {
 		return d.errorAt(n.Line, "%s is not valid base64", describe(field))
 	}
 	if tag := d.tag(n); tag != "" {
-		d.warnAt(n.Line, "%s starts with %s, which YAML reads as a tag and ignores: put the value in quotes", describe(field), tag)
+		return d.errorAt(n.Line, "%s starts with %s, which YAML reads as a tag: put the value in quotes", describe(field), tag)
 	}
 	if n.Style == 0 {
 		text = Trim(text)
@@ -270,16 +254,13 @@ func (d *decoder) integer(n *yaml.Node, to reflect.Value, field string) error {
 		}
 		number = float64(quoted)
 	}
-	integer := math.Trunc(number)
 	switch {
 	case math.Abs(number) > math.MaxInt32:
 		return d.errorAt(n.Line, "%s is out of range", describe(field))
-	case integer != number && (!d.truncate || math.IsNaN(number)):
+	case number != math.Trunc(number):
 		return d.mismatch(n, to.Type(), field)
-	case integer != number:
-		d.warnAt(n.Line, "%s must be an integer: %s is read as %d", describe(field), n.Value, int(integer))
 	}
-	to.SetInt(int64(integer))
+	to.SetInt(int64(number))
 	return nil
 }
 

@@ -16,7 +16,10 @@ type Source struct {
 	name     string
 	text     []string
 	lines    map[string]int
+	blank    map[string]bool // the fields that have a key but no value
 	warnings []string
+	// secondDocument is the first line of the second document, or 0 if there is only one.
+	secondDocument int
 }
 
 // Line returns the line of a field, or of its closest parent if the field is not set. It returns 0 if there is none.
@@ -25,6 +28,20 @@ func (s *Source) Line(field string) int {
 		field = field[:max(0, strings.LastIndexAny(field, ".["))]
 	}
 	return s.lines[field]
+}
+
+// CheckSelectors rejects an ambiguous use of the fields that select a Vault, which could direct a command at another one.
+func (s *Source) CheckSelectors(fields ...string) error {
+	for _, field := range fields {
+		switch {
+		case s.blank[field]: // as a template leaves it
+			return s.Errorf(field, "%s has no value: set it, or remove the line", field)
+		case s.secondDocument > 0 && s.lines[field] >= s.secondDocument:
+			return s.Errorf(field, "%s is in a second YAML document, which may describe another Vault: "+
+				"remove the --- line, or use one file for each Vault", field)
+		}
+	}
+	return nil
 }
 
 // Errorf returns an error that starts with the file and the line of a field. The message should name the field.

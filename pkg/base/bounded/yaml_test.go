@@ -17,7 +17,7 @@ type sample struct {
 	Namespace string            `json:"namespace"`
 	Owner     string            `json:"owner,omitempty"`
 	Port      int               `json:"port"`
-	Zones     int               `yaml:"zones" fraction:"warn"`
+	Zones     int               `yaml:"zones"`
 	Plain     *bool             `json:"plain"`
 	Versions  []string          `json:"versions"`
 	Labels    map[string]string `json:"labels"`
@@ -29,7 +29,10 @@ type sampleHost struct {
 	Names []string `json:"names"`
 }
 
-var sampleFormat = Format[sample]{Name: "sample file", Example: "namespace: vault", Identity: []string{"namespace"}}
+var sampleFormat = Format[sample]{
+	Name: "sample file", Example: "namespace: vault",
+	Check: func(s *Source, _ *sample) error { return s.CheckSelectors("namespace") },
+}
 
 const sampleToken = "hvs.CAESIJ0123456789abcdefghijklmnop"
 
@@ -48,28 +51,22 @@ func TestParseReadsEverythingOrWarns(t *testing.T) {
 		want    sample
 		warning string
 	}{
-		"empty":                    {"# nothing\n", sample{}, ""},
-		"BOM and CRLF":             {"\ufeffowner: a\r\nport: 1\r\n", sample{Owner: "a", Port: 1}, ""},
-		"UTF-16":                   {utf16LE("owner: Jörg\r\n"), sample{Owner: "Jörg"}, ""},
-		"JSON":                     {`{"owner": "a", "port": 1}`, sample{Owner: "a", Port: 1}, ""},
-		"empty documents":          {"---\n---\nnamespace: a\n---\n# end\n", sample{Namespace: "a"}, ""},
-		"two documents":            {"namespace: a\n---\nowner: b\n", sample{Namespace: "a", Owner: "b"}, ""},
-		"invalid second document":  {"owner: a\n---\nowner: b\nport: 1\n", sample{Owner: "a"}, "line 3: owner is already set on line 1: remove one of them; only the first YAML document is used"},
-		"scalars as written":       {"versions: [1.30, 2.0, 010, no, 2027-03-31]", sample{Versions: []string{"1.30", "2.0", "010", "no", "2027-03-31"}}, ""},
-		"numbers and booleans":     {"port: \"8200\"\nzones: 2.0\nplain: Yes\n", sample{Port: 8200, Zones: 2, Plain: &yes}, ""},
-		"fraction":                 {"owner: a\nzones: 2.5\n", sample{Owner: "a", Zones: 2}, "line 2: zones must be an integer: 2.5 is read as 2"},
-		"identity without a value": {"owner:\nnamespace:\n", sample{}, "line 2: namespace has no value"},
-		"any case":                 {"NameSpace: a", sample{Namespace: "a"}, ""},
-		"two spellings":            {"owner: a\nOwner: b\n", sample{Owner: "a"}, "line 2: owner is also set on line 1, which takes precedence"},
-		"same identity twice":      {"namespace: a\nNamespace: a\n", sample{Namespace: "a"}, "line 2: namespace is also set on line 1"},
-		"empty is not unset":       {"labels: {}\nversions: []\nhosts:\n", sample{Labels: map[string]string{}, Versions: []string{}}, ""},
-		"merge key":                {"hosts:\n- &a {name: a, names: [x]}\n- {<<: *a, name: b}\n", sample{Hosts: []sampleHost{{"a", []string{"x"}}, {"b", []string{"x"}}}}, ""},
-		"trailing no-break space":  {"namespace: a\u00a0\n", sample{Namespace: "a"}, ""},
-		"tag":                      {"owner: !urgent team\n", sample{Owner: "team"}, "line 1: owner starts with !urgent, which YAML reads as a tag"},
-		"lone exclamation mark":    {"versions:\n- ! a\n", sample{Versions: []string{"a"}}, "line 2: versions[0] starts with !"},
-		"ticket number":            {"owner: see ticket #123\n", sample{Owner: "see ticket"}, "line 1: owner ends at the #"},
-		"comment":                  {"owner: a # 3 people\n", sample{Owner: "a"}, ""},
-		"typographic quotes":       {"owner: “a”\n", sample{Owner: "“a”"}, "line 1: owner is in typographic quotes"},
+		"empty":                   {"# nothing\n", sample{}, ""},
+		"BOM and CRLF":            {"\ufeffowner: a\r\nport: 1\r\n", sample{Owner: "a", Port: 1}, ""},
+		"UTF-16":                  {utf16LE("owner: Jörg\r\n"), sample{Owner: "Jörg"}, ""},
+		"JSON":                    {`{"owner": "a", "port": 1}`, sample{Owner: "a", Port: 1}, ""},
+		"empty documents":         {"---\n---\nnamespace: a\n---\n# end\n", sample{Namespace: "a"}, ""},
+		"two documents":           {"namespace: a\n---\nowner: b\n", sample{Namespace: "a", Owner: "b"}, ""},
+		"scalars as written":      {"versions: [1.30, 2.0, 010, no, 2027-03-31]", sample{Versions: []string{"1.30", "2.0", "010", "no", "2027-03-31"}}, ""},
+		"numbers and booleans":    {"port: \"8200\"\nzones: 2.0\nplain: Yes\n", sample{Port: 8200, Zones: 2, Plain: &yes}, ""},
+		"no value":                {"owner:\nnamespace: null\n", sample{}, ""},
+		"any case":                {"NameSpace: a", sample{Namespace: "a"}, ""},
+		"empty is not unset":      {"labels: {}\nversions: []\nhosts:\n", sample{Labels: map[string]string{}, Versions: []string{}}, ""},
+		"merge key":               {"hosts:\n- &a {name: a, names: [x]}\n- {<<: *a, name: b}\n", sample{Hosts: []sampleHost{{"a", []string{"x"}}, {"b", []string{"x"}}}}, ""},
+		"trailing no-break space": {"namespace: a\u00a0\n", sample{Namespace: "a"}, ""},
+		"ticket number":           {"owner: see ticket #123\n", sample{Owner: "see ticket"}, "line 1: owner ends at the #"},
+		"comment":                 {"owner: a # 3 people\n", sample{Owner: "a"}, ""},
+		"typographic quotes":      {"owner: “a”\n", sample{Owner: "“a”"}, "line 1: owner is in typographic quotes"},
 	} {
 		got, warnings, err := sampleFormat.Parse("a.yaml", []byte(c.text))
 		if err != nil || !reflect.DeepEqual(got, c.want) {
@@ -89,6 +86,14 @@ func TestParseErrorsNameLineAndCause(t *testing.T) {
 		"owner: a\nowner: a\n":                "line 2: owner is already set on line 1",
 		"port: 1\nownr: a\n":                  `line 2: unknown field "ownr" in the file: valid fields are namespace, owner, port, zones,`,
 		"hosts:\n- name: a\n- nam: b\n":       `line 3: unknown field "nam" in hosts[1]: valid fields are name, names`,
+		"owner: a\n---\nowner: b\n":           "line 3: owner is already set on line 1",
+		"owner: a\n---\nprot: 1\n":            `line 3: unknown field "prot"`,
+		"owner: a\n---\nport\n":               "line 3: the file must be a mapping",
+		"owner\n---\nport: 1\n":               "line 1: the file must be a mapping",
+		"owner: a\nOwner: b\n":                "line 2: owner is already set on line 1",
+		"owner:\nnamespace:\n":                "line 2: namespace has no value",
+		"owner: !urgent team\n":               "line 1: owner starts with !urgent, which YAML reads as a tag",
+		"versions:\n- ! a\n":                  "line 2: versions[0] starts with !",
 		"port: 82.5":                          "line 1: port must be an integer",
 		"port: 1e99":                          "line 1: port is out of range",
 		"zones: .nan":                         "line 1: zones must be an integer",
@@ -139,13 +144,12 @@ func TestLaterDocuments(t *testing.T) {
 		"name: b":      "line 3: the file must be a list",
 		"- name: @b":   "line 3: invalid YAML",
 	} {
-		text := []byte("- name: a\n---\n" + rest)
-		got, warnings, err := list.Parse("a.yaml", text)
-		if err != nil || want == "" && (len(got) != 2 || warnings != nil) || want != "" && (len(got) != 1 || len(warnings) != 1 || !strings.Contains(warnings[0], want)) {
-			t.Errorf("%q: %v with warnings %q (%v), want %q", rest, got, warnings, err, want)
+		got, _, err := list.Parse("a.yaml", []byte("- name: a\n---\n"+rest))
+		if want == "" && len(got) != 2 {
+			t.Errorf("%q: got %v (%v), want both documents", rest, got, err)
 		}
-		if _, _, err := (Format[[]sampleHost]{Strict: true}).Parse("a.yaml", text); err == nil || !strings.Contains(err.Error(), "line 3") {
-			t.Errorf("%q in a strict format: %v, want an error for line 3", rest, err)
+		if want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%q: got %v (%v), want the error %q", rest, got, err, want)
 		}
 	}
 }
@@ -165,15 +169,15 @@ func TestLoadLogsEachWarningOnce(t *testing.T) {
 	if _, err := sampleFormat.Load(path); !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "cannot read the sample file") {
 		t.Errorf("missing file: %v", err)
 	}
-	if err := os.WriteFile(path, []byte("zones: 2.5"), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte("owner: a #1"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if got, err := sampleFormat.Load(path); err != nil || got.Zones != 2 {
+		if got, err := sampleFormat.Load(path); err != nil || got.Owner != "a" {
 			t.Fatalf("got %+v (%v)", got, err)
 		}
 	}
-	if strings.Count(log.String(), path+": line 1: zones") != 1 {
+	if strings.Count(log.String(), path+": line 1: owner") != 1 {
 		t.Errorf("log %q, want one warning", &log)
 	}
 }

@@ -78,11 +78,10 @@ func budgetsFormat(builtIn Budgets, own *Budgets) bounded.Format[map[string]stri
 			case err != nil:
 				return s.Errorf(key, "invalid budget for %s: %v", id, err)
 			case !hasBudget && !lookup(id).InjectsFault():
-				s.Warnf(key, "%s injects no fault and has no built-in budget to override: check the ID", id)
-			}
-			if budget.Median > budget.P95 {
-				s.Warnf(key, "the median of %s (%s) has no effect, because it exceeds the limit for the longest outage (%s): "+
-					"check the order of the values", id, budget.Median, budget.P95)
+				return s.Errorf(key, "%s injects no fault and has no built-in budget to override: correct the ID, or remove the line", id)
+			case budget.Median > budget.P95:
+				return s.Errorf(key, "the median of %s (%s) exceeds the limit for the longest outage (%s): swap the values",
+					id, budget.Median, budget.P95)
 			}
 			if budget.Election > 0 {
 				s.Warnf(key, "election has no effect for %s, because a budget from a file is never extended: remove it", id)
