@@ -18,5 +18,5 @@ path "auth/+/+/config" { capabilities = ["read"] }
 path "sys/plugins/catalog" { capabilities = ["read"] }
 path "sys/plugins/catalog/*" { capabilities = ["read", "sudo"] }
 
-# Optional: verify that autopilot would not remove a pod during a fault.
+# With more than three pods, verify that autopilot would not remove a pod during a fault.
 path "sys/storage/raft/autopilot/configuration" { capabilities = ["read"] }

@@ -12,6 +12,10 @@ rules:
   - {apiGroups: [rbac.authorization.k8s.io], resources: [roles], verbs: [list]}
   # Verify before each restart that the new pod could not start on a node without its data.
   - {apiGroups: [""], resources: [persistentvolumes], verbs: [get]}
+  # If a NetworkPolicy would block the new pod, find out whether another kind of policy may allow that traffic.
+  - {apiGroups: [cilium.io], resources: [ciliumclusterwidenetworkpolicies, ciliumnetworkpolicies], verbs: [list]}
+  - {apiGroups: [crd.projectcalico.org], resources: [globalnetworkpolicies, networkpolicies], verbs: [list]}
+  - {apiGroups: [policy.networking.k8s.io], resources: [adminnetworkpolicies], verbs: [list]}
   # Verify before each restart that Vault may still label its pods. An access review stores nothing.
   - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create]}
 ---

@@ -105,6 +105,7 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 	var all []error
 	for _, check := range []func() ([]error, error){
 		func() ([]error, error) { return kube.Forbidden(ctx, client, append(kube.Objects{secret}, objects...)) },
+		func() ([]error, error) { return checkClaimsAreVisible(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkNamespace(ctx, client, opts) },
 		func() ([]error, error) { return checkStopped(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
@@ -124,6 +125,16 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 		all = append(all, found...)
 	}
 	return all, nil
+}
+
+// checkClaimsAreVisible requires the permission to list PVCs, which record the version and the seal of existing data.
+func checkClaimsAreVisible(ctx context.Context, client kubernetes.Interface, namespace string) ([]error, error) {
+	_, err := dataClaims(ctx, client, namespace)
+	if !apierrors.IsForbidden(err) {
+		return nil, err
+	}
+	return []error{fmt.Errorf("cannot compare the version and the seal with those of existing data: %w; an administrator permits that "+
+		"with `kubectl --context ADMIN_CONTEXT -n %s create rolebinding vault-view --clusterrole view --user USER`", err, namespace)}, nil
 }
 
 // ignoreForbidden drops the error of a denied request, because the permission check reports it.

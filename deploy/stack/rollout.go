@@ -54,7 +54,7 @@ func replacePods(ctx context.Context, faults *fault.Env, cluster applier, object
 	r := &rollout{client: client, namespace: next.GetNamespace()}
 	// The other conditions depend on the new objects, but a halt should leave a healthy stack as it is.
 	halt := fault.CheckHalt(ctx, client, target.ClusterSelection{}, r.namespace)
-	if errors.Is(halt, fault.ErrStopped) && r.observe(ctx) == nil && len(r.down) == 0 {
+	if halt != nil && r.observe(ctx) == nil && len(r.down) == 0 {
 		return fmt.Errorf("the deployment would replace Vault's pods, but %w", halt)
 	}
 	if err := cluster.Apply(ctx, held); err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -68,19 +69,36 @@ func (r *Case) omission(err error) string {
 // namespace, and it distinguishes RBAC from admission.
 var rbacDenial = regexp.MustCompile(`cannot (\w+) resource "([^"/]+)/?([^"]*)" in API group "([^"]*)"(?: in the namespace "([^"]+)")?`)
 
-// auditOmission names the access that err was denied, if the roles and the policy in deploy/audit deliberately lack it.
-// It returns "" for any other error. suites/docs/audit.md has the same list.
-func auditOmission(err error, namespace string) string {
-	var p outcome.MissingPermission
+// deniedPermission returns the permission in Kubernetes whose absence caused err, or the zero value.
+func deniedPermission(err error) (p outcome.MissingPermission) {
 	message := err.Error()
 	if status, ok := errors.AsType[*apierrors.StatusError](err); ok { // a check may have replaced the text
 		message = status.Error()
 	}
 	if match := rbacDenial.FindStringSubmatch(message); match != nil {
-		p = outcome.MissingPermission{Verb: match[1], Resource: match[2], Subresource: match[3], Group: match[4], Namespace: match[5]}
-	} else {
-		errors.As(err, &p)
+		return outcome.MissingPermission{Verb: match[1], Resource: match[2], Subresource: match[3], Group: match[4], Namespace: match[5]}
 	}
+	errors.As(err, &p)
+	return p
+}
+
+// LacksAuditRole reports whether err has a denied request that the roles in deploy/audit permit. They do not cover every
+// custom resource.
+func (e Evaluation) LacksAuditRole(err error) bool {
+	causes := outcome.Joined(err)
+	if unchecked, ok := errors.AsType[outcome.MissingEvidence](err); ok {
+		causes = unchecked
+	}
+	return slices.ContainsFunc(causes, func(cause error) bool {
+		p := deniedPermission(cause)
+		return p.Resource != "" && scheme.Scheme.IsGroupRegistered(p.Group) && e.Case.omission(cause) == ""
+	})
+}
+
+// auditOmission names the access that err was denied, if the roles and the policy in deploy/audit deliberately lack it.
+// It returns "" for any other error. suites/docs/audit.md has the same list.
+func auditOmission(err error, namespace string) string {
+	p := deniedPermission(err)
 	switch pods := p.Resource == "pods"; {
 	case errors.Is(err, ErrChildNamespace):
 		return "read Vault's child namespaces"

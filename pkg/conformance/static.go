@@ -15,6 +15,9 @@ type Static struct {
 	// returns target.ErrNotRunning for anything else. If Body is nil, the check's own body runs until it gets that
 	// error.
 	Body func(ctx context.Context, r *Case) error
+	// BeforeRestart is the part of Body that can find a cause with Blocks. If it is set, the restart preconditions
+	// evaluate it instead. A denied request refuses the restart, so it must read only what the roles of a run permit.
+	BeforeRestart func(ctx context.Context, r *Case) error
 	// Remaining names what only a cluster can show, such as "whether the CNI enforces the policies".
 	Remaining string
 	// Decisive means that the check has passed in full if the body returns nil. Otherwise it is partly checked.

@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -54,7 +52,6 @@ type decisions struct {
 	inEffect atomic.Int32
 	// announced is set if the gates have permitted a fault that is about to take its first step.
 	announced atomic.Pointer[announcement]
-	warned    sync.Map
 }
 
 // sharedState returns a state that is not kept if the Env is a literal, as in a recovery.
@@ -70,7 +67,8 @@ type announcement struct {
 const stepWithin = 2 * time.Second
 
 // Decide is the only decision on whether Vault's pods may be disrupted. It reads the current state of the cluster, so
-// call it right before the disruption. The faults of this package do. Its error names the object and the fix.
+// call it right before the disruption. The faults of this package do. Its error names the object and the fix. A denied
+// request refuses the disruption like any other missing evidence.
 func (e *Env) Decide(ctx context.Context, d Disruption) (Permit, error) {
 	err := e.checkOnlyPod(ctx, d)
 	if err != nil {
@@ -83,7 +81,7 @@ func (e *Env) Decide(ctx context.Context, d Disruption) (Permit, error) {
 		err = e.checkDisruption(ctx, d, up)
 	}
 	if err != nil {
-		return Permit{}, err
+		return Permit{}, WithGrant(err, e.Namespace)
 	}
 	return Permit{env: e, pods: d.Pods}, nil
 }
@@ -120,7 +118,7 @@ func (e *Env) checkDisruption(ctx context.Context, d Disruption, up []corev1.Pod
 		}
 	}
 	if d.Cordons {
-		if err := e.unlessDenied(podspec.CheckDrain(ctx, e.Client, e.Container, d.Pods...)); err != nil {
+		if err := podspec.CheckDrain(ctx, e.Client, e.Container, d.Pods...); err != nil {
 			return err
 		}
 	}
@@ -134,7 +132,7 @@ func (e *Env) checkDisruption(ctx context.Context, d Disruption, up []corev1.Pod
 		if e.Target != nil {
 			cluster = e.Target.Cluster
 		}
-		if err := e.unlessDenied(CheckHalt(ctx, e.Client, cluster, e.Namespace)); err != nil {
+		if err := checkHalt(ctx, e.Client, cluster, e.Namespace); err != nil {
 			return err
 		}
 	}
@@ -170,7 +168,7 @@ func (e *Env) checkPods(ctx context.Context, pods []corev1.Pod, keepsPods bool) 
 	if err != nil && !(e.Autoscaled && needsNode) {
 		return err
 	}
-	return e.unlessDenied(podspec.CheckVolumes(ctx, e.Client, pods...))
+	return podspec.CheckVolumes(ctx, e.Client, pods...)
 }
 
 // ownCordon returns a function that reports whether vaultproof will remove a node's cordon.
@@ -206,17 +204,6 @@ func (e *Env) losesService(pods []corev1.Pod) bool {
 // ofVault reports whether a pod may belong to the target.
 func (e *Env) ofVault(pod corev1.Pod) bool {
 	return e.Target == nil || e.Target.Selector == nil || e.Target.Selector.Matches(labels.Set(pod.Labels))
-}
-
-// unlessDenied turns a missing permission into a warning, because the roles of earlier releases must keep working.
-func (e *Env) unlessDenied(err error) error {
-	if !apierrors.IsForbidden(err) && !errors.Is(err, target.ErrNoPrivilege) {
-		return err
-	}
-	if _, repeated := e.sharedState().warned.LoadOrStore(err.Error(), true); !repeated {
-		slog.Warn("disrupting Vault without the evidence of a restart precondition", "reason", err.Error())
-	}
-	return nil
 }
 
 // InEffect announces a fault, whose effects the later decisions ignore until end is called. Packages trial and

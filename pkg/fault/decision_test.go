@@ -34,7 +34,7 @@ func (s *situation) env() *Env {
 	if s.halted {
 		_ = client.Tracker().Add(&corev1.ConfigMap{Namespace: "vault", Name: "vaultproof-halt"})
 	}
-	client.PrependReactor("get", s.denied, func(action k8stesting.Action) (bool, runtime.Object, error) {
+	client.PrependReactor("*", s.denied, func(action k8stesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(action.GetResource().GroupResource(), "", errors.New("denied"))
 	})
 	return &Env{
@@ -75,7 +75,9 @@ func TestDecide(t *testing.T) {
 		"down with a deleted PVC":      {edits: []edit{crashing, terminating}, want: "Terminating"},
 		"repair":                       {edits: []edit{halted, finding}, disruption: Disruption{Repair: true}},
 		"repair with a deleted PVC":    {edits: []edit{terminating}, disruption: Disruption{Repair: true}, want: "Terminating"},
-		"role without PVCs":            {edits: []edit{deny("persistentvolumeclaims")}},
+		"role without PVCs":            {edits: []edit{deny("persistentvolumeclaims")}, want: "outlives pod vault-0"},
+		"role without ConfigMaps":      {edits: []edit{deny("configmaps")}, want: "has halted the runs"},
+		"a denial names its fix":       {edits: []edit{deny("configmaps")}, want: "`vaultproof setup failover -n vault --user"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := healthySituation()

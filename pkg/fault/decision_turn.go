@@ -72,7 +72,7 @@ func (e *Env) awaitTurn(ctx context.Context, vault peers, stopsPod bool) (settle
 	if traits.Raft() && len(states) > 1 && e.Target.SidecarContainer == "" {
 		err = timeline.Sleep(ctx, min(redialTimeout, time.Until(lastStart(states).Add(redialTimeout))))
 	}
-	return true, cmp.Or(err, e.unlessDenied(vault.CheckPeerRemoval(ctx, traits, 0)))
+	return true, cmp.Or(err, vault.CheckPeerRemoval(ctx, traits, 0))
 }
 
 // lastStart returns when a pod last started or became Ready. Until the leader has given up its old address, such a pod

@@ -34,6 +34,10 @@ func HaltNote(vault *target.Target) string {
 // CheckHalt returns ErrStopped while an operator has halted the runs on the Vault in a namespace. The error's command
 // names the cluster.
 func CheckHalt(ctx context.Context, client kubernetes.Interface, cluster target.ClusterSelection, namespace string) error {
+	return WithGrant(checkHalt(ctx, client, cluster, namespace), namespace)
+}
+
+func checkHalt(ctx context.Context, client kubernetes.Interface, cluster target.ClusterSelection, namespace string) error {
 	list, err := client.CoreV1().ConfigMaps(namespace).List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + haltName})
 	if err != nil {
 		return fmt.Errorf("cannot determine whether an operator has halted the runs in namespace %s: %w", namespace, err)

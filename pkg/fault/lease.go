@@ -50,8 +50,8 @@ type Claim struct {
 }
 
 // Claim claims the Env's Vault for this run. The claim outlives ctx. If a live run holds it, the error
-// wraps ErrClaimed and names that run. Without permissions for Leases, Claim returns a nil claim, which is
-// safe to release.
+// wraps ErrClaimed and names that run. A missing permission for Leases is an error too, because two runs could then
+// disrupt the Vault at once.
 func (e *Env) Claim(ctx context.Context) (*Claim, error) {
 	lease, err := e.createClaim(ctx)
 	if apierrors.IsAlreadyExists(err) {
@@ -61,16 +61,17 @@ func (e *Env) Claim(ctx context.Context) (*Claim, error) {
 		}
 	}
 	switch {
-	case apierrors.IsForbidden(err), errors.Is(err, errCannotListLeases):
-		slog.Warn("other runs cannot detect this run and may undo its faults: "+
-			"grant permissions to list Leases, and to create, patch and delete them in Vault's namespace", "why", err.Error())
-		return nil, nil
 	case errors.Is(err, ErrClaimed):
 		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("claiming the Vault in namespace %s for this run: %w", e.Namespace, err)
+		return nil, fmt.Errorf("claiming the Vault in namespace %s for this run: %w", e.Namespace, WithGrant(err, e.Namespace))
 	}
 	c := &Claim{env: e, lease: lease, ended: make(chan struct{})}
+	// Other runs would treat a run that cannot renew its Lease as dead. Other errors are retried by renewLoop.
+	if err := c.renew(ctx); apierrors.IsForbidden(err) {
+		err = fmt.Errorf("renewing the Lease of this run: %w", WithGrant(err, e.Namespace))
+		return nil, errors.Join(err, dropClaim(ctx, e.Client, lease))
+	}
 	ctx, c.end = context.WithCancel(context.WithoutCancel(ctx))
 	go c.renewLoop(ctx)
 	return c, nil

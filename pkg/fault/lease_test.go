@@ -231,8 +231,8 @@ func TestOtherRunsAreLeftAloneWithoutLeasePermissions(t *testing.T) {
 			return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "leases"}, "", nil)
 		})
 		claim, err := runOn(client, "r2").Claim(t.Context())
-		if claim != nil || err != nil || claim.Release(t.Context()) != nil {
-			t.Errorf("without permission to %s Leases: claim %v (%v), want none and no error", verb, claim, err)
+		if claim != nil || err == nil || !strings.Contains(err.Error(), "vaultproof setup") {
+			t.Errorf("without permission to %s Leases: claim %v (%v), want a refusal with the fix", verb, claim, err)
 		}
 		if verb != "list" {
 			continue
@@ -246,6 +246,19 @@ func TestOtherRunsAreLeftAloneWithoutLeasePermissions(t *testing.T) {
 		if err == nil || err.Error() != want+errCannotListLeases.Error() {
 			t.Errorf("got the error %v, want one that names the run and the permission", err)
 		}
+	}
+}
+
+func TestRunThatCannotRenewItsLeaseIsRefused(t *testing.T) {
+	client := fake.NewClientset()
+	client.PrependReactor("patch", "leases", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "leases"}, "", nil)
+	})
+	if _, err := runOn(client, "r1").Claim(t.Context()); !apierrors.IsForbidden(err) {
+		t.Errorf("got %v, want the denial", err)
+	}
+	if run, err := Claimed(t.Context(), client); run != "" || err != nil {
+		t.Errorf("the Lease of %s remains (%v)", run, err)
 	}
 }
 

@@ -136,7 +136,8 @@ func (r rootAccess) use(ctx context.Context, do func(context.Context, *api.Clien
 	return do(ctx, client)
 }
 
-// refuseRawAudit passes if no token may list the audit devices, because the keys are then the only way to get one.
+// refuseRawAudit passes if there is no token to list the audit devices with, because the keys are then the only way to
+// get one.
 func (r rootAccess) refuseRawAudit(ctx context.Context, client *api.Client) error {
 	if len(r.lister) == 0 {
 		return nil
@@ -144,7 +145,11 @@ func (r rootAccess) refuseRawAudit(ctx context.Context, client *api.Client) erro
 	client.SetToken(string(r.lister))
 	defer client.ClearToken()
 	devices, err := client.Sys().ListAuditWithContext(ctx)
-	if err != nil && !vaultclient.Forbidden(err) {
+	if vaultclient.Forbidden(err) {
+		return fmt.Errorf("%w: the unseal keys were not sent, because an audit device may log them, and the token may not read "+
+			"sys/audit: pass a valid token with the policy of `vaultproof setup failover --policy`", ErrNoPrivilege)
+	}
+	if err != nil {
 		return fmt.Errorf("listing the audit devices before sending the unseal keys: %w", err)
 	}
 	for path, device := range devices {

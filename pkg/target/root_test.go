@@ -147,6 +147,14 @@ func TestKeysAreNotSentToARawAuditDevice(t *testing.T) {
 	}
 }
 
+func TestKeysAreNotSentIfTheAuditDevicesAreHidden(t *testing.T) {
+	to, asked := answering(t, nil)
+	err := rootAccess{reach: to, lister: []byte("hvs.narrow")}.use(t.Context(), nil)
+	if !errors.Is(err, ErrNoPrivilege) || len(*asked) != 1 {
+		t.Errorf("error %v after the requests %q, want a refusal after the first", err, *asked)
+	}
+}
+
 func TestGrants(t *testing.T) {
 	for have, want := range map[string]error{
 		`["root"]`: nil, `["update","sudo","read"]`: nil,

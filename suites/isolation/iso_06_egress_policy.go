@@ -140,7 +140,9 @@ func provenBlocked(all []found, address string) bool {
 	return slices.ContainsFunc(all, func(f found) bool { return f.address == address && f.want == expectBlocked && provedBy(all, f) })
 }
 
-var _ = conformance.Lint(iso06, conformance.Static{Body: ofPolicies(staticEgress), Remaining: policiesEnforced, Settings: []string{"egress"}})
+var _ = conformance.Lint(iso06, conformance.Static{
+	Body: ofPolicies(staticEgress), BeforeRestart: egressBeforeRestart, Remaining: policiesEnforced, Settings: []string{"egress"},
+})
 
 func staticEgress(ctx context.Context, r *conformance.Case, s podSelectors, template corev1.PodTemplateSpec) error {
 	written, err := s.egressOf(template.Labels)
@@ -156,11 +158,23 @@ func staticEgress(ctx context.Context, r *conformance.Case, s podSelectors, temp
 	} else {
 		open = cause.WithEach(written.internetPorts()...).Wrap("", open)
 	}
+	return errors.Join(requiredTraffic(ctx, r, s, template), staticInjectors(ctx, r, s), open)
+}
+
+func egressBeforeRestart(ctx context.Context, r *conformance.Case) error {
+	t := r.Target
+	policies := conformance.Observe(t.Client.NetworkingV1().NetworkPolicies(t.Namespace).List(ctx, metav1.ListOptions{}))
+	s := podSelectors{policies: policies.Items, namespace: conformance.Observe(t.NamespaceLabels(ctx, t.Namespace))}
+	return unlessForeignPolicies(ctx, r, requiredTraffic(ctx, r, s, conformance.Observe(t.Template(ctx))))
+}
+
+// requiredTraffic verifies that the policies allow what a starting Vault needs.
+func requiredTraffic(ctx context.Context, r *conformance.Case, s podSelectors, template corev1.PodTemplateSpec) error {
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	rules := egressRules(conformance.Observe(s.rulesOf(template.Labels, networkingv1.PolicyTypeEgress)))
 	return errors.Join(
 		rules.checkDNS(r.Target.Namespace, template.Spec, r.Traits), rules.checkDestinations(ctx, r, start, template.Labels),
-		staticPeers(r, s, template), staticInjectors(ctx, r, s), open,
+		staticPeers(r, s, template),
 	)
 }
 

@@ -26,23 +26,27 @@ func hasGroup(r *conformance.Case, group string) bool {
 
 const policiesEnforced = "whether the CNI enforces the policies"
 
-// ofPolicies evaluates the NetworkPolicies as they are written. Their result is void if a CNI's own policies apply too.
+// ofPolicies evaluates the NetworkPolicies as they are written.
 func ofPolicies(evaluate func(context.Context, *conformance.Case, podSelectors, corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
 		template := conformance.Observe(r.Target.Template(ctx))
 		around := conformance.Observe(survey(ctx, r.Target))
-		finding := evaluate(ctx, r, around, template)
-		if finding == nil {
-			return nil
-		}
-		foreign, err := kube.ForeignNetworkPolicy(ctx, r.Target.Client, r.Target.Namespace)
-		if err != nil {
-			return r.Inconclusive("%v, unless the CNI has policies of its own: %w", finding, err)
-		}
-		// Manifests use another API group than the one that stores Calico's policies.
-		if foreign != "" || r.Target.LiveTemplate() == nil && hasGroup(r, "projectcalico.org") {
-			return r.Skip("the manifests contain network policies of Cilium, Calico or the administrator, which only a cluster can evaluate")
-		}
-		return finding
+		return unlessForeignPolicies(ctx, r, evaluate(ctx, r, around, template))
 	}
+}
+
+// unlessForeignPolicies returns a finding about the NetworkPolicies, unless a CNI's own policies apply too.
+func unlessForeignPolicies(ctx context.Context, r *conformance.Case, finding error) error {
+	if finding == nil {
+		return nil
+	}
+	foreign, err := kube.ForeignNetworkPolicy(ctx, r.Target.Client, r.Target.Namespace)
+	if err != nil {
+		return r.Inconclusive("%v, unless the CNI has policies of its own: %w", finding, err)
+	}
+	// Manifests use another API group than the one that stores Calico's policies.
+	if foreign != "" || r.Target.LiveTemplate() == nil && hasGroup(r, "projectcalico.org") {
+		return r.Skip("the manifests contain network policies of Cilium, Calico or the administrator, which only a cluster can evaluate")
+	}
+	return finding
 }

@@ -13,10 +13,8 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
@@ -69,7 +67,12 @@ var _ = conformance.Assert(ops38, conformance.Conformance, func(ctx ginkgo.SpecC
 	return errors.Join(blocking, checkCycles(ctx, r))
 })
 
-var _ = conformance.Lint(ops38, conformance.Static{Body: checkCycles, Remaining: "the audit devices, and objects that are not in the manifests", Settings: []string{"seal", "secretName", "target", "failurePolicy"}})
+var _ = conformance.Lint(ops38, conformance.Static{
+	Body: checkCycles, Remaining: "the audit devices, and objects that are not in the manifests", Settings: []string{"seal", "secretName", "target", "failurePolicy"},
+	BeforeRestart: func(ctx context.Context, r *conformance.Case) error {
+		return checkTransitCycle(r, conformance.Observe(nextstart.ReadManifests(ctx, r.Target)))
+	},
+})
 
 // checkAuditDestinations evaluates the devices that log every request.
 func checkAuditDestinations(list []device, warn func(format string, args ...any)) error {
@@ -132,14 +135,6 @@ var (
 
 // checkPrerequisites follows the webhooks and the unsealers, which must run before Vault does, back to this Vault.
 func checkPrerequisites(ctx context.Context, r *conformance.Case, v *clients.Vault, start *nextstart.Start) (result assess.Result) {
-	// The roles of earlier releases lack some of these permissions.
-	optional := func(what string, err error) {
-		if target.Denied(err) {
-			result.NotTested("could not check %s: %s", what, bounded.Sentence(err))
-		} else {
-			result.Unchecked(what, err)
-		}
-	}
 	template := conformance.Observe(r.Target.Template(ctx))
 	template.Namespace = r.Target.Namespace
 	workloads := []clients.Workload{{Name: r.Target.Workload(), Template: template}}
@@ -150,14 +145,14 @@ func checkPrerequisites(ctx context.Context, r *conformance.Case, v *clients.Vau
 	for _, u := range unsealers {
 		workloads = append(workloads, clients.Workload{Name: u.Name, Template: u.Template})
 		deliveries, err := v.DeliveriesTo(ctx, u.Template, podspec.SecretNames(u.Template.Spec))
-		optional("whether the unsealer needs this Vault", err)
+		result.Unchecked("whether the unsealer needs this Vault", err)
 		for _, d := range deliveries {
 			result.WarnOf(unsealerNeedsVault, "%s gets %s from this Vault, and %s needs that to unseal it: in this cycle, "+
 				"nothing can provide it while all pods are sealed", d.By, d.What, u.Name)
 		}
 	}
 	deadlocks, err := v.Deadlocks(ctx, workloads)
-	optional("whether an admission webhook prevents a cold start", err)
+	result.Unchecked("whether an admission webhook prevents a cold start", err)
 	for _, d := range deadlocks {
 		result.FailIf(webhookDeadlock.Of(d.Webhook), d.Certain, "%s", d.Text)
 	}

@@ -8,7 +8,6 @@ import (
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -134,9 +133,6 @@ func evictable(ctx context.Context, r *conformance.Case, pod *corev1.Pod, servin
 		return serving, nil
 	}
 	budgets, err := r.Target.Client.PolicyV1().PodDisruptionBudgets(r.Target.Namespace).List(ctx, metav1.ListOptions{})
-	if apierrors.IsForbidden(err) {
-		return 1, nil // this eviction was admitted; others are unknown
-	}
 	if err != nil {
 		return 0, fmt.Errorf("listing the PodDisruptionBudgets of namespace %s: %w", r.Target.Namespace, err)
 	}

@@ -65,6 +65,11 @@ var _ = conformance.Lint(act03, conformance.Static{
 		failure, hidden = checkServices(ctx, r)
 		return errors.Join(failure, routing), hidden
 	}),
+	BeforeRestart: nextstart.UnlessHidden(func(ctx context.Context, r *conformance.Case) (failure, hidden error) {
+		services, template := conformance.Observe(r.Target.Services(ctx)), conformance.Observe(r.Target.Template(ctx))
+		failure, hidden = leadToAPIPort(ctx, r, services, template.Spec)
+		return errors.Join(failure, activeServiceSelects(r.Target, services, template.Labels), declaredClients(ctx, r)), hidden
+	}),
 })
 
 func checkServices(ctx context.Context, r *conformance.Case) (failure, hidden error) {

@@ -14,7 +14,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
@@ -188,11 +187,7 @@ func (v *Vault) checkLongHold(ctx context.Context, hold time.Duration) error {
 	if err != nil {
 		return err
 	}
-	err = v.Target.CheckPeerRemoval(ctx, traits, hold)
-	if errors.Is(err, target.ErrNoPrivilege) {
-		return nil // the fault engine warns about it
-	}
-	return err
+	return fault.WithGrant(v.Target.CheckPeerRemoval(ctx, traits, hold), v.Target.Namespace)
 }
 
 // startProber waits for a run that is testing this Vault, and until Vault has recovered from an aborted fault.

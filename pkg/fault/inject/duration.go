@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -37,13 +36,8 @@ func checkAbsence(ctx context.Context, v DataHolder, traits target.Traits, absen
 	switch {
 	case errors.Is(err, target.ErrPeerRemoval):
 		return fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
-	case errors.Is(err, target.ErrNoPrivilege): // the policies of earlier releases must keep working
-		warnDenied.Do(func() {
-			slog.Warn("injecting faults without the evidence of a restart precondition", "reason", err.Error())
-		})
-		return nil
+	case errors.Is(err, target.ErrNoPrivilege):
+		return fmt.Errorf("%w: %w; %s", fault.ErrUnavailable, err, fault.HowToGrant("NAMESPACE"))
 	}
 	return err
 }
-
-var warnDenied sync.Once

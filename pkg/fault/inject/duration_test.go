@@ -39,7 +39,7 @@ func TestFaultMustEndBeforeAutopilotRemovesThePod(t *testing.T) {
 		{&fault.ZonePartition{Duration: time.Minute}, target.ErrPeerRemoval, fault.ErrUnavailable},
 		{&fault.HeldSeal{}, target.ErrPeerRemoval, fault.ErrUnavailable},
 		{&fault.NodeDrain{}, target.ErrPeerRemoval, fault.ErrUnavailable},
-		{&fault.NodeDrain{}, target.ErrNoPrivilege, nil},
+		{&fault.NodeDrain{}, target.ErrNoPrivilege, fault.ErrUnavailable},
 		{&fault.NodeDrain{}, io.EOF, io.EOF},
 	} {
 		err := CheckData(t.Context(), autopilotVault{err: c.autopilot}, target.Traits{}, c.fault)

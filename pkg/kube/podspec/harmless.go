@@ -53,7 +53,7 @@ func (r restart) checkHarmless(ctx context.Context) error {
 	switch {
 	case err == nil:
 		changed = riskyChanges(before, next)
-	case !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err):
+	case !apierrors.IsNotFound(err):
 		return err
 	case !equality.Semantic.DeepDerivative(vault, running):
 		changed = []string{"container " + r.container} // admission only adds to what the template had

@@ -26,23 +26,21 @@ func TestCheckHarmless(t *testing.T) {
 	ready := func(c *cluster) {
 		c.pods[2].Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	}
-	releasedRoles := deny("get controllerrevisions")
 	for name, c := range map[string]struct {
 		steps []step
 		want  string
 	}{
-		"nothing pending":             {nil, ""},
-		"annotation":                  {[]step{annotate("example.com/team")}, ""},
-		"log level":                   {[]step{logLevel}, ""},
-		"request":                     {[]step{request}, ""},
-		"sidecar injection":           {[]step{annotate("sidecar.istio.io/inject")}, "annotation sidecar.istio.io/inject"},
-		"arguments":                   {[]step{arguments}, "containers"},
-		"new memory limit":            {[]step{limit}, "memory limit of container vault"},
-		"service account":             {[]step{template(func(p *corev1.PodTemplateSpec) { p.Spec.ServiceAccountName = "new" })}, "serviceAccountName"},
-		"a Ready pod has the change":  {[]step{arguments, replacePod(2, oldID), ready}, ""},
-		"an unready pod has it":       {[]step{arguments, replacePod(2, oldID)}, "containers"},
-		"arguments, no old revision":  {[]step{arguments, releasedRoles}, "container vault"},
-		"annotation, no old revision": {[]step{annotate("example.com/team"), releasedRoles}, ""},
+		"nothing pending":            {nil, ""},
+		"annotation":                 {[]step{annotate("example.com/team")}, ""},
+		"log level":                  {[]step{logLevel}, ""},
+		"request":                    {[]step{request}, ""},
+		"sidecar injection":          {[]step{annotate("sidecar.istio.io/inject")}, "annotation sidecar.istio.io/inject"},
+		"arguments":                  {[]step{arguments}, "containers"},
+		"new memory limit":           {[]step{limit}, "memory limit of container vault"},
+		"service account":            {[]step{template(func(p *corev1.PodTemplateSpec) { p.Spec.ServiceAccountName = "new" })}, "serviceAccountName"},
+		"a Ready pod has the change": {[]step{arguments, replacePod(2, oldID), ready}, ""},
+		"an unready pod has it":      {[]step{arguments, replacePod(2, oldID)}, "containers"},
+		"an unreadable revision":     {[]step{annotate("example.com/team"), deny("get controllerrevisions")}, "forbidden"},
 	} {
 		cluster := newCluster()
 		for _, apply := range c.steps {

@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
@@ -138,10 +136,6 @@ func (s *scheduler) around(ctx context.Context, pod, next *corev1.Pod) (cluster 
 	}
 	for _, node := range []string{pod.Spec.NodeName, ""} {
 		others, err := s.client.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
-		if apierrors.IsForbidden(err) && !needsMoreThan(next, pod) {
-			slog.Warn("cannot verify that no Pending pod takes the room of Vault's pod", "pod", pod.Name, "reason", err.Error())
-			break
-		}
 		if err != nil {
 			return cluster, err
 		}

@@ -1,7 +1,6 @@
 package podspec
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	volumehelpers "k8s.io/component-helpers/storage/volume"
 )
 
 // CheckLocalData returns an error if one of the pods has Vault's data or keys in a directory of its node, and could
@@ -51,17 +49,10 @@ func (s *scheduler) localVolume(ctx context.Context, pod *corev1.Pod, v corev1.V
 	if v.HostPath != nil {
 		return localVolume{"is a hostPath", "move the files to a PVC, or " + pin}, nil
 	}
-	claim, volume, err := s.volumeOf(ctx, pod, v)
+	_, volume, err := s.volumeOf(ctx, pod, v)
 	switch {
-	case apierrors.IsNotFound(err), apierrors.IsForbidden(err) && claim == nil: // CheckVolumes reports the PVC
+	case apierrors.IsNotFound(err): // CheckVolumes reports the PVC
 		return localVolume{}, nil
-	case apierrors.IsForbidden(err):
-		provisioner := cmp.Or(claim.Annotations[volumehelpers.AnnStorageProvisioner],
-			claim.Annotations[volumehelpers.AnnBetaStorageProvisioner])
-		if provisioner != "" && !namesHostPath(provisioner) {
-			return localVolume{}, nil
-		}
-		return localVolume{"may be a directory", "grant get on persistentvolumes, as the roles of `vaultproof setup` do"}, nil
 	case volume == nil:
 		return localVolume{}, err
 	case volume.Spec.HostPath != nil, volume.Spec.Local != nil, volume.Spec.CSI != nil && namesHostPath(volume.Spec.CSI.Driver):

@@ -18,9 +18,6 @@ func TestCheckLocalData(t *testing.T) {
 	nodeName := func(p *nodePool) { p.set.Spec.Template.Spec.NodeName = "node-0" }
 	noSpare := func(p *nodePool) { p.nodes[3].Labels["pool"] = "other" }
 	denied := func(p *nodePool) { deny("get persistentvolumes")(p.cluster) }
-	provisioned := func(p *nodePool) {
-		p.claimAnnotations = map[string]string{"volume.kubernetes.io/storage-provisioner": "pd.csi.storage.gke.io"}
-	}
 	dataIn := func(dir string) edit {
 		return func(p *nodePool) {
 			p.neighbors = append(p.neighbors, &corev1.ConfigMap{
@@ -40,20 +37,19 @@ func TestCheckLocalData(t *testing.T) {
 		all   bool
 		want  string
 	}{
-		"a network disk":                      {edits: []edit{driver("pd.csi.storage.gke.io")}},
-		"a hostPath PersistentVolume":         {edits: []edit{hostVolume}, want: "could start on node node-3"},
-		"a hostPath driver":                   {edits: []edit{driver("hostpath.csi.k8s.io")}, want: "nodeAffinity"},
-		"a hostPath in the pod":               {edits: []edit{inline}, want: "is a hostPath on node node-0"},
-		"with node affinity":                  {edits: []edit{hostVolume, volumeOn("node-0")}},
-		"with affinity to several nodes":      {edits: []edit{hostVolume, volumeOn("node-0", "node-3")}, want: "node-3"},
-		"with a node selector":                {edits: []edit{hostVolume, selector}},
-		"with a node name":                    {edits: []edit{inline, nodeName}},
-		"the other nodes have a pod":          {edits: []edit{hostVolume, noSpare}},
-		"all pods can swap their nodes":       {edits: []edit{hostVolume, noSpare}, all: true, want: "node-1"},
-		"the storage is on that volume":       {edits: []edit{inline, dataIn("/vault/data/raft")}, want: "hostPath"},
-		"the storage is elsewhere":            {edits: []edit{inline, dataIn("/raft")}},
-		"an unreadable static volume":         {edits: []edit{denied}, want: "grant get on persistentvolumes"},
-		"an unreadable volume of a CSI class": {edits: []edit{denied, provisioned}},
+		"a network disk":                 {edits: []edit{driver("pd.csi.storage.gke.io")}},
+		"a hostPath PersistentVolume":    {edits: []edit{hostVolume}, want: "could start on node node-3"},
+		"a hostPath driver":              {edits: []edit{driver("hostpath.csi.k8s.io")}, want: "nodeAffinity"},
+		"a hostPath in the pod":          {edits: []edit{inline}, want: "is a hostPath on node node-0"},
+		"with node affinity":             {edits: []edit{hostVolume, volumeOn("node-0")}},
+		"with affinity to several nodes": {edits: []edit{hostVolume, volumeOn("node-0", "node-3")}, want: "node-3"},
+		"with a node selector":           {edits: []edit{hostVolume, selector}},
+		"with a node name":               {edits: []edit{inline, nodeName}},
+		"the other nodes have a pod":     {edits: []edit{hostVolume, noSpare}},
+		"all pods can swap their nodes":  {edits: []edit{hostVolume, noSpare}, all: true, want: "node-1"},
+		"the storage is on that volume":  {edits: []edit{inline, dataIn("/vault/data/raft")}, want: "hostPath"},
+		"the storage is elsewhere":       {edits: []edit{inline, dataIn("/raft")}},
+		"an unreadable volume":           {edits: []edit{denied}, want: "persistentvolumes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			pool := newNodePool()

@@ -58,17 +58,6 @@ func Shortage(pod *corev1.Pod, node *corev1.Node, others []corev1.Pod) string {
 	return ""
 }
 
-// needsMoreThan reports whether a pod requests more of a resource than another.
-func needsMoreThan(pod, other *corev1.Pod) bool {
-	before := requestsOf(other)
-	for name, request := range requestsOf(pod) {
-		if request.Cmp(before[name]) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
 func requestsOf(pod *corev1.Pod) corev1.ResourceList {
 	requests := podresource.PodRequests(pod, podresource.PodResourcesOptions{})
 	requests[corev1.ResourcePods] = resource.MustParse("1")

@@ -101,14 +101,14 @@ func (ck *checker) withStaticPart(ctx context.Context, c registered, own report.
 }
 
 // auditStaticPart evaluates the static part of a check on the live objects. What lint would leave unchecked is a warning,
-// and so is a missing permission, because the audit's roles do not cover every custom resource.
+// and so is a permission that the audit's roles do not grant.
 func (ck *checker) auditStaticPart(ctx context.Context, c registered) report.Check {
 	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
 	defer cancel()
 	r := ck.newCase(c.Check, nil)
 	objects, err := conformance.Share(ctx, r, "live objects", func(ctx context.Context) (*checker, error) { return ck.forObjects(ctx, nil) })
 	if err == nil {
-		r, err = objects.evaluateStatic(ctx, c)
+		r, err = objects.evaluateStatic(ctx, c, registry.Statics[c.Check.ID].Body)
 	}
 	evaluation(r).Audit()
 	static, alone := registry.Statics[c.Check.ID], !ck.plan.selects(c.Check.ID)
@@ -118,7 +118,7 @@ func (ck *checker) auditStaticPart(ctx context.Context, c registered) report.Che
 	case alone && (stopped || err == nil && !static.Decisive):
 		r.NotTested(outcome.NotEvaluated, cmp.Or(static.Remaining, "the running Vault"))
 		err = nil
-	case status == report.Inconclusive && !mayPassOnRetry(err),
+	case status == report.Inconclusive && !mayPassOnRetry(err) && !evaluation(r).LacksAuditRole(err),
 		status == report.Skipped && alone && !errors.As(err, new(outcome.NotApplicable)):
 		err = r.Undecidable("%v", err)
 	}

@@ -29,7 +29,6 @@ type gates struct {
 	library    []registered
 
 	latest    sync.Map // of report.Check, by ID
-	denied    sync.Map
 	disrupted atomic.Bool
 }
 
@@ -103,6 +102,9 @@ func (in *inspector) refusalNote(ctx context.Context, p Plan) string {
 	if err == nil {
 		_, err = env.Decide(ctx, fault.Disruption{Pods: pods[:min(1, len(pods))], Others: pods})
 	}
+	if err == nil {
+		err = fault.WithGrant(in.vault.target.CheckPeerRemoval(ctx, in.plan.traits, 0), in.vault.target.Namespace)
+	}
 	if err == nil || errors.Is(err, fault.ErrStopped) { // the halt has its own note
 		return ""
 	}
@@ -158,9 +160,7 @@ func (g *gates) decide(ctx context.Context, next registered, scope fault.GateSco
 		}
 	}
 	for _, result := range findings {
-		if result.Denied {
-			g.warnOfDenied(result)
-		} else if refusal == nil {
+		if refusal == nil {
 			refusal = g.blockedBy(result, lookup(result.ID).Check.Gate != conformance.GateAlways)
 		}
 	}

@@ -57,7 +57,7 @@ func (ck *checker) restartFindings(ctx context.Context, scope findingScope) ([]r
 		if isGate && !scope.gates || !isGate && !declared {
 			continue
 		}
-		r, failure := replaced.evaluateStatic(ctx, c)
+		r, failure := replaced.evaluateStatic(ctx, c, beforeRestart(c))
 		var blocking []error
 		for _, part := range evaluation(r).Defects(failure) {
 			blocks := part.Cause.Blocks == conformance.BlocksRestarts || isGate && part.Cause.Blocks == 0 ||
@@ -83,6 +83,15 @@ func (ck *checker) restartFindings(ctx context.Context, scope findingScope) ([]r
 		}
 	}
 	return results, nil
+}
+
+// beforeRestart returns the part of a static check that can block a restart.
+func beforeRestart(c registered) staticBody {
+	static := registry.Statics[c.Check.ID]
+	if static.BeforeRestart != nil {
+		return static.BeforeRestart
+	}
+	return static.Body
 }
 
 // onlyLintFindings reports whether the gate of the unsealer has failed only for causes that set Blocks. Like any such
@@ -117,7 +126,7 @@ func hasFinding(ctx context.Context, of func() (*checker, error), c registered, 
 	if err != nil {
 		return false
 	}
-	r, failure := objects.evaluateStatic(ctx, c)
+	r, failure := objects.evaluateStatic(ctx, c, beforeRestart(c))
 	return slices.ContainsFunc(evaluation(r).Defects(failure), func(other conformance.Defect) bool {
 		return other.Cause.ID == finding.Cause.ID && other.Cause.Detail == finding.Cause.Detail
 	})

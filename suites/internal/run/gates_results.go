@@ -3,13 +3,13 @@ package run
 import (
 	"cmp"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -24,9 +24,6 @@ func (g *gates) blockedBy(gate report.Check, harmless bool) error {
 		return nil
 	case gate.Status == report.Passed, gate.Inapplicable:
 		return nil
-	case gate.Denied && g.outsideRun: // the roles of a test may be narrower than those of a run
-		g.warnOfDenied(gate)
-		return nil
 	case acceptable && g.results.accepts(gate) && gate.Status == report.Failed:
 		g.results.storeGate(gate)
 		return nil
@@ -35,8 +32,11 @@ func (g *gates) blockedBy(gate report.Check, harmless bool) error {
 		return nil
 	}
 	g.results.storeGate(gate)
+	var hint string
+	if gate.Denied && g.vault.target != nil {
+		hint = "; " + fault.HowToGrant(g.vault.target.Namespace)
+	}
 	if g.outsideRun {
-		var hint string
 		if harmless && len(g.library) > 0 && len(gate.Findings) > 0 {
 			hint = fmt.Sprintf(". To accept it, add the check %s with the cause %s to the file of Options.Accepted", gate.ID, gate.Findings[0].Cause)
 		}
@@ -52,7 +52,7 @@ func (g *gates) blockedBy(gate report.Check, harmless bool) error {
 	if !slices.Contains(g.plan.required, gate.ID) { // the verdict lists only the findings of the profile
 		reason += ". " + gate.ID + " reports: " + g.results.describeGate(gate)
 	}
-	return report.BlockedError{By: gate.ID, NotRun: true, Reason: reason}
+	return report.BlockedError{By: gate.ID, NotRun: true, Reason: reason + hint}
 }
 
 func (g *gates) notDisrupted() string {
@@ -71,14 +71,6 @@ func (rs *results) describeGate(gate report.Check) string {
 		text += ". " + findings[0].Advice.Fix
 	}
 	return rs.secrets.printable(strings.TrimSuffix(text, "."))
-}
-
-// warnOfDenied reports once that a missing permission hides a gate, which must not stop the roles of earlier releases.
-func (g *gates) warnOfDenied(gate report.Check) {
-	if _, repeated := g.denied.LoadOrStore(gate.ID, true); !repeated {
-		slog.Warn("disrupting Vault without the evidence of a restart precondition", "check", gate.ID, "reason", gate.Reason)
-		g.results.remark("Restarts were permitted without the evidence of " + gate.ID + ": " + gate.Reason)
-	}
 }
 
 // checkNumber returns the numeric part of the check's ID.

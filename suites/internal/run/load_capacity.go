@@ -143,7 +143,7 @@ func (t *traffic) awaitReach(ctx context.Context, log *timeline.Log) error {
 			return nil
 		}
 		if time.Now().After(limit) {
-			blocked, _ := preflight.BlockingPolicies(ctx, t.target) // the roles of earlier releases cannot list them
+			blocked, _ := preflight.BlockingPolicies(ctx, t.target) // it only explains the error
 			return fmt.Errorf("%w: %s", err,
 				cmp.Or(blocked, "allow the prober ("+preflight.Prober(t.target)+") in NetworkPolicies and in the service mesh"))
 		}

@@ -27,7 +27,7 @@ func TestGatesOfALibraryTest(t *testing.T) {
 		"failed":               {conformance.GateAlways, defect, true},
 		"no standby can lead":  {conformance.GateFaults, defect, true},
 		"timed out":            {conformance.GateAlways, outcome.Inconclusive{Cause: context.DeadlineExceeded}, true},
-		"a missing permission": {conformance.GateAlways, outcome.Inconclusive{Cause: denied}, false},
+		"a missing permission": {conformance.GateAlways, outcome.Inconclusive{Cause: denied}, true},
 		"harmless to a fault":  {conformance.GateVolumeReplacement, defect, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/watchdog"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/run/preflight"
 )
 
@@ -116,10 +115,6 @@ func (in *inspector) recoveryWarnings(ctx context.Context, p Plan) (warnings []s
 	}
 	if in.plan.unsealsItself() {
 		warnings = append(warnings, "If the run is killed, restarted pods stay sealed "+untilRecover+" or unseal them.")
-	}
-	if err := t.CheckPeerRemoval(ctx, in.plan.traits, 0); errors.Is(err, target.ErrNoPrivilege) {
-		warnings = append(warnings, "The token may not read autopilot's configuration. If cleanup_dead_servers is enabled with "+
-			"a threshold of a few minutes, a fault can permanently remove a pod from the Raft cluster.")
 	}
 	return warnings
 }

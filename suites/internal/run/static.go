@@ -54,8 +54,8 @@ func Manifests(ctx context.Context, t *target.Target) ([]StaticResult, error) {
 }
 
 // evaluateStatic returns the result of a check's static part as an error.
-func (ck *checker) evaluateStatic(ctx context.Context, c registered) (*conformance.Case, error) {
-	static, declared := registry.Statics[c.Check.ID]
+func (ck *checker) evaluateStatic(ctx context.Context, c registered, body staticBody) (*conformance.Case, error) {
+	_, declared := registry.Statics[c.Check.ID]
 	r := ck.newCase(c.Check, func(func(context.Context) error) {}) // nothing can be created, so nothing is cleaned up
 	applicable := c.Check
 	applicable.Needs &^= applicable.MeasuredWithout
@@ -68,15 +68,18 @@ func (ck *checker) evaluateStatic(ctx context.Context, c registered) (*conforman
 		return r, r.NotApplicable("%s", why)
 	case !declared:
 		return r, r.Skip("")
-	case static.Body == nil:
+	case body == nil:
 		return r, outcome.Guard(func() error { return c.Body(parallelSpec{ctx}, r) })
 	}
-	return r, evaluation(r).Conclude(outcome.Guard(func() error { return static.Body(ctx, r) }))
+	return r, evaluation(r).Conclude(outcome.Guard(func() error { return body(ctx, r) }))
 }
+
+// staticBody is a body of a [conformance.Static].
+type staticBody = func(context.Context, *conformance.Case) error
 
 func (ck *checker) runStatic(ctx context.Context, c registered) (StaticResult, error) {
 	static := registry.Statics[c.Check.ID]
-	r, err := ck.evaluateStatic(ctx, c)
+	r, err := ck.evaluateStatic(ctx, c, static.Body)
 	if errors.Is(err, outcome.ErrPanicked) {
 		return StaticResult{}, err
 	}

@@ -43,13 +43,13 @@ func TestAuditRoleSufficesForTheFindingsOfLint(t *testing.T) {
 	}
 }
 
-func TestAuditWithAnEarlierRoleWarnsOfWhatItCannotRead(t *testing.T) {
+func TestAuditWithANarrowerRoleIsInconclusive(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		earlierRole := []byte(strings.Replace(string(audit.RBAC), "poddisruptionbudgets", "other", 1))
-		got := auditCheck(healthy(t), earlierRole, "ISO-09")
+		narrower := []byte(strings.Replace(string(audit.RBAC), "poddisruptionbudgets", "other", 1))
+		got := auditCheck(healthy(t), narrower, "ISO-09")
 		g := NewWithT(t)
-		g.Expect(got.Inapplicable).To(BeTrue(), got.Reason)
-		g.Expect(got.Warnings).To(ConsistOf(ContainSubstring("poddisruptionbudgets")))
+		g.Expect(got.Status).To(Equal(report.Inconclusive), got.Reason)
+		g.Expect(got.Reason).To(ContainSubstring("poddisruptionbudgets"))
 	})
 }
 
@@ -62,10 +62,6 @@ func TestFailedRequestNeverHidesAFindingOfLintFromAnAudit(t *testing.T) {
 		for _, i := range r.injections(1) {
 			i.persistent = true
 			got := r.evaluate("ISO-09", i)
-			if i.failure == forbidden && got.Inapplicable {
-				g.Expect(got.Warnings).NotTo(BeEmpty(), "after %s", i)
-				continue
-			}
 			g.Expect(got.Status).To(BeElementOf(report.Failed, report.Inconclusive), "after %s: %s", i, got.Reason)
 		}
 	})

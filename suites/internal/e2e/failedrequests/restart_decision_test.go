@@ -8,7 +8,9 @@ import (
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/audit"
+	"github.com/vaultproof/vaultproof/deploy/nightly"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -64,6 +66,53 @@ func TestFindingsThatBlockRestartsUntilTheyAreAccepted(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// decideAs returns why a user with these roles could not restart a pod. The gates of a library test include those of
+// lint, which are the only ones of an upgrade.
+func decideAs(d *deployment, roles []byte, onlyLint bool) error {
+	c := d.start()
+	c.file.Namespace, c.user = namespace, boundTo(d.t, roles, nil)
+	v := c.mustSetUp(false).target
+	faults := must(fault.NewEnv(v.Config, namespace, v.Container, "test", nil))
+	faults.Target, faults.Gates = v, runner.LintGates{}.Of(v)
+	if !onlyLint {
+		observer := must(runner.StartObserver(d.t.Context(), v, faults, timeline.New(nil), restart.Gates(), ""))
+		defer func() { testutil.Must(d.t, observer.Stop(d.t.Context())) }()
+	}
+	pods := must(v.Pods(d.t.Context()))
+	_, err := faults.Decide(d.t.Context(), fault.Disruption{Pods: pods[:1], Others: pods})
+	return err
+}
+
+func TestDocumentedRolesSufficeForTheRestartDecision(t *testing.T) {
+	for name, roles := range map[string][]byte{
+		"failover": access.Failover.RBAC(namespace),
+		"nightly":  must(nightly.FS.ReadFile("base/rbac.yaml")),
+		"upgrade":  access.UpgradeRun.RBAC(namespace),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g, vault := NewWithT(t), healthy(t)
+			// The roles do not cover these operators, which no finding that blocks a restart depends on.
+			vault.add(`{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: other}}`)
+			vault.add(`{apiVersion: cilium.io/v2, kind: CiliumNode, metadata: {name: other}}`)
+			g.Expect(decideAs(vault, roles, name == "upgrade")).To(Succeed())
+			vault.replace("ports: [{port: 8200}, {port: 8201}]", "ports: [{port: 8200}]")
+			g.Expect(decideAs(vault, roles, true)).To(MatchError(ContainSubstring("the NetworkPolicies block")))
+		})
+	}
+}
+
+func TestDeniedRequestRefusesARestart(t *testing.T) {
+	for _, resource := range []string{"persistentvolumeclaims", "networkpolicies", "resourcequotas"} {
+		t.Run(resource, func(t *testing.T) {
+			t.Parallel()
+			roles := strings.ReplaceAll(string(access.Failover.RBAC(namespace)), resource, "other")
+			NewWithT(t).Expect(decideAs(healthy(t), []byte(roles), false)).To(MatchError(And(
+				ContainSubstring(resource), ContainSubstring("`vaultproof setup failover -n vault --user USER"))))
+		})
 	}
 }
 

@@ -35,8 +35,6 @@ type keyService struct {
 	rule networkingv1.NetworkPolicyEgressRule
 	// proxied are the host names that the proxy allows; nil if a copy connects to ips.
 	proxied []string
-	// unchecked lists the kinds of objects that could not be searched for the address.
-	unchecked []string
 }
 
 // findKeyService resolves the address of a seal. given are the IP addresses from --seal-address.
@@ -192,10 +190,8 @@ func (k *keyService) checkDedicated(ctx context.Context, t *target.Target, servi
 		return k.shared("%s is the outside address of the target file", host)
 	}
 	ingresses, err := t.Client.NetworkingV1().Ingresses("").List(ctx, metav1.ListOptions{})
-	if apierrors.IsForbidden(err) {
-		k.unchecked, ingresses = append(k.unchecked, "Ingresses"), &networkingv1.IngressList{}
-	} else if err != nil {
-		return fmt.Errorf("listing Ingresses: %w", err)
+	if err != nil {
+		return fmt.Errorf("cannot verify that the key service does not share its address with an Ingress: %w: %s", err, applyRoles)
 	}
 	for _, ingress := range ingresses.Items {
 		for _, balancer := range ingress.Status.LoadBalancer.Ingress {
@@ -205,10 +201,8 @@ func (k *keyService) checkDedicated(ctx context.Context, t *target.Target, servi
 		}
 	}
 	nodes, err := t.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	if apierrors.IsForbidden(err) {
-		k.unchecked, nodes = append(k.unchecked, "nodes"), &corev1.NodeList{}
-	} else if err != nil {
-		return fmt.Errorf("listing nodes: %w", err)
+	if err != nil {
+		return fmt.Errorf("cannot verify that the key service does not share its address with a node: %w: %s", err, applyRoles)
 	}
 	for _, node := range nodes.Items {
 		for _, address := range node.Status.Addresses {

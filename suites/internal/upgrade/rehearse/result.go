@@ -198,9 +198,6 @@ func (r *Result) count(reference *inventory) {
 func (r *Result) noteAutoUnseal(k *keyService) {
 	r.KeyService, r.ProxiedHosts = net.JoinHostPort(k.host, strconv.Itoa(int(k.port))), k.proxied
 	r.Unread = append(r.Unread, Unread{Part: "standbys and the outage of a leader change", Why: "an auto-unsealed copy has only one pod"})
-	if len(k.unchecked) > 0 {
-		r.Unread = append(r.Unread, Unread{Part: "other users of the key service's address", Why: "no permission to list " + strings.Join(k.unchecked, " and ")})
-	}
 }
 
 func (r *Result) finish() *Result {

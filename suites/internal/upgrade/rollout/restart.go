@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,10 +89,15 @@ func (u *running) requireDurableData(ctx context.Context, traits target.Traits) 
 // requireLastingLogins refuses an upgrade whose restarts may end the logins at a Kubernetes auth mount.
 func (u *running) requireLastingLogins(ctx context.Context) error {
 	mounts, err := clients.MountsOf(ctx, u.vault.Target)
-	if err != nil && !target.Denied(err) { // the watch of the clients reports a denial
+	if err != nil && !target.Denied(err) {
 		return fmt.Errorf("nothing was changed, because the Kubernetes auth mounts cannot be read: %w", err)
 	}
-	err = refuseStoredReviewers(mounts.All, u.result.Check.Report().Accepted)
+	err = cmp.Or(err, mounts.Unseen())
+	if err != nil {
+		err = fmt.Errorf("a restart may end the logins at a Kubernetes auth mount that cannot be read: %w; "+
+			"add read on its config to the policy of `vaultproof setup upgrade --policy`, or pass --force", err)
+	}
+	err = cmp.Or(refuseStoredReviewers(mounts.All, u.result.Check.Report().Accepted), err)
 	if err != nil && u.opts.Force {
 		u.result.Overridden = append(u.result.Overridden, err.Error())
 		return nil

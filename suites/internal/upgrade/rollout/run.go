@@ -221,6 +221,10 @@ func prepare(ctx context.Context, v *measure.Vault, r *Result, s *set, opts Opti
 		r.Notes = append(r.Notes, "all pods already run "+r.Image)
 		return nil, nil
 	}
+	if l.votersUnknown != nil && !opts.Force { // the result of a forced upgrade reports it
+		return nil, fmt.Errorf("nothing was changed, because a restart could lose the Raft quorum unnoticed: %w",
+			fault.WithGrant(l.votersUnknown, v.Namespace))
+	}
 	if err := l.checkAutopilot(ctx, traits.Version); err != nil {
 		return nil, err
 	}
