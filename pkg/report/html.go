@@ -207,7 +207,7 @@ func leadOf(r *Report, t tally, e explanation) string {
 		}
 		return "" // the headline and the reasons state the cause
 	case VerdictPassed:
-		return "The selected checks passed."
+		return "The checks that ran passed, but the profile requires others too."
 	case Infrastructure:
 		return "A problem with the cluster, the configuration or vaultproof itself prevented a verdict on Vault."
 	default:

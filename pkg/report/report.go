@@ -39,8 +39,8 @@ const (
 	NotCertified Verdict = "not-certified"
 	// VerdictInconclusive means that no finding prevents certification, but the evidence is incomplete.
 	VerdictInconclusive Verdict = "inconclusive"
-	// VerdictPassed means that the selected checks passed. It is not a certification, because the profile requires
-	// other checks too.
+	// VerdictPassed means that the checks that ran passed. It is not a certification, because the profile requires
+	// other checks too, which were not selected or were left out.
 	VerdictPassed Verdict = "chosen-passed"
 	// Infrastructure means that a problem with the cluster or the tooling prevented a verdict on the target.
 	Infrastructure Verdict = "infrastructure"
@@ -127,6 +127,8 @@ type LeftOut struct {
 	Checks []string `json:"checks"`
 	// Reason states what the cluster lacks, such as "Chaos Mesh is not installed".
 	Reason string `json:"reason"`
+	// Required means that Vault is not certified without these checks.
+	Required bool `json:"required,omitempty"`
 }
 
 // Capacity describes the machine's spare CPU capacity before the first fault.

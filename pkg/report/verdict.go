@@ -37,6 +37,7 @@ func (r *Report) evaluate() (verdict Verdict, reasons []string) {
 	judged := r.judged()
 	broken, _ := failures(judged)
 	open := unproven(judged)
+	required := slices.IndexFunc(r.LeftOut, func(group LeftOut) bool { return group.Required })
 
 	var why []string
 	switch {
@@ -51,6 +52,10 @@ func (r *Report) evaluate() (verdict Verdict, reasons []string) {
 		verdict = VerdictPassed
 		others := without(r.Required, func(id string) bool { return slices.Contains(r.Chosen, id) })
 		why = append(why, fmt.Sprintf("Vault is not certified by this run: profile %s also requires %s that the run did not select.", r.Profile, english.Count(len(others), "check")))
+	case required >= 0:
+		verdict = VerdictPassed
+		why = append(why, sentence(fmt.Sprintf("Vault is not certified by this run, which left out %s: %s",
+			english.List(r.LeftOut[required].Checks), r.LeftOut[required].Reason)))
 	default:
 		verdict = Certified
 	}

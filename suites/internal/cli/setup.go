@@ -27,7 +27,10 @@ The job nightly and --revoke read the cluster, by default that of kubectl's curr
 
 --user takes the name that 'kubectl auth whoami' prints. Without it, the roles go to the service account
 vaultproof-system/vaultproof, or for an audit to vaultproof-audit in Vault's namespace; 'kubectl create token'
-issues its token.`,
+issues its token.
+
+Without --chaos-mesh, failover and nightly inject no partition, zone loss or freeze, so they cannot certify Vault: their
+best verdict is chosen-passed.`,
 		Example: `  vaultproof setup audit -n vault --user alice@example.com | kubectl apply -f -
   vaultproof setup audit --policy | vault policy write vaultproof-audit -`,
 		Args: oneArg("job", "audit"),

@@ -23,7 +23,7 @@ the evidence certifies the images and meets the conditions in the flags. No clus
 
 With only --from or --to, any step of that upgrade counts. A run that tested less than the profile does not:
 - With --run-checks, or with a required check that was skipped, its evidence is FAILED.
-- Without any of its built-in profile's faults, it is refused.
+- With fewer than two of its built-in profile's faults, or without those that require Chaos Mesh, it is refused.
 - A custom profile that replaces a built-in one and omits one of its checks has the name "custom NAME".
 - 'gate --check-only' with a new version has the profile "upgrade check".
 - A drill has the profile "restore drill", and never counts as an upgrade.`,
@@ -55,7 +55,7 @@ func (c *Call) verify(ctx context.Context, path string, requirement evidence.Dem
 	}
 	if requirement.Profile != "" {
 		checks, _ := run.Selected(conformance.Options{Profile: requirement.Profile}) // none unless the profile is built in
-		requirement.Faults = run.Faults(checks)
+		requirement.Faults = run.FaultsOfAnyCluster(checks)
 	}
 	key, err := evidence.PublicKey(c.options.Key)
 	if err != nil {

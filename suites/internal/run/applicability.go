@@ -104,6 +104,7 @@ func (pl *planner) applicableFaults() []string {
 }
 
 // failoverProfile adapts to the cluster: it omits the faults whose capabilities are missing, and the verdict names them.
+// Without those of Chaos Mesh, it certifies nothing.
 const failoverProfile = "failover"
 
 // requested reports whether the user has selected a check with ExactIDOnly by its ID.

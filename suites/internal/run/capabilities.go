@@ -126,6 +126,9 @@ func (pl *planner) leftOut() (groups []report.LeftOut) {
 			groups = withLeftOut(groups, c.ID, why)
 		}
 	}
+	for i := range groups { // no real cluster is kind, but any can have Chaos Mesh
+		groups[i].Required = groups[i].Reason == pl.lacking[conformance.ChaosMesh]
+	}
 	slices.SortFunc(groups, func(a, b report.LeftOut) int { return strings.Compare(a.Reason, b.Reason) })
 	return groups
 }

@@ -154,6 +154,9 @@ func (pl *planner) preview() Plan {
 	} else if pl.opts.TestLogins && pl.mayLogIn() {
 		p.Notes = []string{loginNote}
 	}
+	if len(p.Disruptions) > 0 && slices.ContainsFunc(p.LeftOut, func(l report.LeftOut) bool { return l.Required }) {
+		p.Notes = append(p.Notes, "Without the faults that require Chaos Mesh, the run cannot certify Vault: its best verdict is chosen-passed.")
+	}
 	rehearsed := slices.ContainsFunc(forecast.left, func(c registered) bool { return c.Check.Gate == conformance.GateUnprovenUnsealer })
 	if p.hasFaults() && !rehearsed && withoutStandby(t) == "" {
 		p.Notes = append(p.Notes, "Warning: no standby is restarted before the faults, so the run does not first confirm "+

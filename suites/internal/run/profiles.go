@@ -219,6 +219,11 @@ func Faults(ids []string) []string {
 	return faults
 }
 
+// FaultsOfAnyCluster returns those of [Faults] that do not require the kind cluster.
+func FaultsOfAnyCluster(ids []string) []string {
+	return slices.DeleteFunc(Faults(ids), func(id string) bool { return lookup(id).Check.Uses&conformance.KindCluster != 0 })
+}
+
 // refuseFaults returns an error if --run-checks selects a fault in the profile smoke, which must not inject any.
 func refuseFaults(profile string, selected []string) error {
 	faults := Faults(selected)

@@ -58,3 +58,21 @@ func TestEveryOutputNamesTheUntestedFaults(t *testing.T) {
 		g.Expect(strings.Contains(output, "Not tested: a crash of all pods.")).To(Equal(where != "the plan"), where)
 	}
 }
+
+func TestFailoverWithoutChaosMeshCertifiesNothing(t *testing.T) {
+	checks := checksNamed("RES-01", "RES-04", "RES-05")
+	checks[1].Uses, checks[2].Uses = conformance.KindCluster, conformance.ChaosMesh
+	withCatalogue(t, checks...)
+	for i := range registry.Checks {
+		registry.Checks[i].Kind = conformance.Chaos
+	}
+	for reason, want := range map[string]report.Verdict{"": report.Certified, "there is no daemon": report.VerdictPassed} {
+		g, pl := NewWithT(t), newTestRun(t).plan
+		pl.failover, pl.selected = true, []string{"RES-01", "RES-04", "RES-05"}
+		pl.lacking = missingCapabilities{conformance.KindCluster: needsKind, conformance.ChaosMesh: reason}
+		r := &report.Report{Checks: []report.Check{{ID: "RES-01", Level: report.Must, Status: report.Passed}}, LeftOut: pl.leftOut()}
+		report.Judge(r, []string{"RES-01"})
+		g.Expect(r.Verdict).To(Equal(want), "%q", r.Reasons)
+		g.Expect(strings.Join(r.Reasons, "\n")).To(ContainSubstring(reason))
+	}
+}

@@ -3,6 +3,9 @@
 #
 #   vaultproof setup failover -n NAMESPACE | kubectl apply -f -
 #   kubectl apply -k deploy/nightly/overlays/own-vault
+#
+# With these roles, a passing run has the verdict chosen-passed. To certify Vault, install Chaos Mesh, and add
+# --chaos-mesh to the first command.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -21,7 +21,8 @@ import (
 func failover(t *testing.T, term *terminal, _ *reference.Vault) {
 	term.run(failoverPage.steps(t)...)
 	g, r := NewWithT(t), term.report("latest")
-	g.Expect(r.Verdict).To(Equal(report.Certified))
+	g.Expect(r.Verdict).To(Equal(report.VerdictPassed), "the manual's roles omit Chaos Mesh")
+	g.Expect(r.LeftOut).To(ContainElement(HaveField("Required", true)))
 	g.Expect(r.Reasons).NotTo(ContainElement(ContainSubstring("from outside the cluster are not evaluated")))
 }
 

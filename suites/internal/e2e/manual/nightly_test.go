@@ -58,8 +58,8 @@ func nightly(t *testing.T, term *terminal, vault *reference.Vault) {
 		return sink.Take()
 	}
 	healthy := night()
-	if healthy.Message.Verdict != report.Certified {
-		t.Errorf("the healthy Vault was not certified: %s", healthy.Message.Text)
+	if healthy.Message.Verdict != report.VerdictPassed { // the manual's roles omit Chaos Mesh
+		t.Errorf("the healthy Vault did not pass: %s", healthy.Message.Text)
 	}
 
 	setActiveSelector := func(value string) {

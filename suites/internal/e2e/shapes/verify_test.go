@@ -27,6 +27,8 @@ func (r row) verify(got *report.Report, exitCode int) error {
 	} else if r.checks != "" {
 		verdict = expect.VerdictOfSelection(got)
 		code = report.ExitCode(verdict)
+	} else if !r.full && slices.ContainsFunc(got.LeftOut, func(l report.LeftOut) bool { return l.Required }) {
+		verdict = report.VerdictPassed // its roles omit Chaos Mesh
 	}
 	if got.Verdict != verdict {
 		problem("verdict %s, want %s: %s", got.Verdict, verdict, strings.Join(got.Reasons, "; "))

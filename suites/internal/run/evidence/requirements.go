@@ -9,13 +9,16 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // Demand lists a gate's requirements for evidence, in addition to a passing result. Empty fields are not checked.
 type Demand struct {
 	// Profile is the required profile, such as certify or upgrade check. Only From or To makes it optional.
 	Profile string
-	// Faults are the checks with which that profile injects faults. At least one of them must have a result.
+	// Faults are the checks with which that profile injects faults on any cluster. Not all apply to every Vault, but
+	// two of them must have a result, and none may have been left out.
 	Faults []string
 	// From and To are the versions of an upgrade.
 	From, To string
@@ -73,6 +76,10 @@ func (c *Claim) Meets(d Demand, now time.Time) error {
 	if onlyChecked {
 		profile = checkProfile
 	}
+	injected := slices.DeleteFunc(slices.Clone(d.Faults), func(id string) bool { return !c.tested(id) })
+	leftOut := slices.IndexFunc(c.Run.LeftOut, func(group report.LeftOut) bool {
+		return slices.ContainsFunc(group.Checks, func(id string) bool { return slices.Contains(d.Faults, id) })
+	})
 	switch {
 	case !c.Certifies():
 		return fmt.Errorf("does not certify Vault: its result is %s", c.Result)
@@ -83,9 +90,13 @@ func (c *Claim) Meets(d Demand, now time.Time) error {
 			"or require --profile %q", checkProfile)
 	case d.Profile != "" && d.Profile != profile:
 		return fmt.Errorf("is for profile %s, but %s is required", profile, d.Profile)
-	case len(d.Faults) > 0 && c.Run.Scope != "" && !slices.ContainsFunc(d.Faults, c.tested):
-		return fmt.Errorf("is for a run that injected none of the faults of profile %s: "+
-			"repeat it with the built-in profile, on a Vault to which its faults apply", profile)
+	case c.Run.Scope != "" && len(injected) < min(2, len(d.Faults)):
+		return fmt.Errorf("is for a run that injected %s of the faults of profile %s: "+
+			"repeat it with the built-in profile, on a Vault to which its faults apply", []string{"none", "only one"}[len(injected)], profile)
+	case leftOut >= 0: // earlier releases certified such a run
+		return fmt.Errorf("is for a run that left out %s (%s): install Chaos Mesh, apply the roles that "+
+			"`vaultproof setup failover --chaos-mesh` prints, and repeat the run",
+			strings.Join(c.Run.LeftOut[leftOut].Checks, ", "), c.Run.LeftOut[leftOut].Reason)
 	case (d.From != "" || d.To != "") && from == "":
 		return fmt.Errorf("is for profile %s, but evidence of an upgrade is required", profile)
 	case d.From != "" && !sameVersion(d.From, from):

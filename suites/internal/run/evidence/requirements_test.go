@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
@@ -20,15 +21,22 @@ func TestMeets(t *testing.T) {
 	gated.Warned = []string{"rehearse-new"}
 	faultless, disrupted := claim("quick"), claim("quick")
 	faultless.Run.Scope, faultless.Passed = "1 of 4 promises verified", []string{"ACT-01"}
-	disrupted.Run.Scope, disrupted.Passed = "4 of 4 promises verified", []string{"ACT-01", "RES-03"}
-	quick := Demand{Profile: "quick", Faults: []string{"RES-02", "RES-03"}}
+	disrupted.Run.Scope, disrupted.Passed = "4 of 4 promises verified", []string{"ACT-01", "RES-02", "RES-03"}
+	oneFault, notOnKind, noChaosMesh := *disrupted, *disrupted, *disrupted
+	oneFault.Passed = []string{"ACT-01", "RES-03"}
+	notOnKind.Run.LeftOut = []report.LeftOut{{Checks: []string{"RES-04"}, Reason: "not kind"}}
+	noChaosMesh.Run.LeftOut = []report.LeftOut{{Checks: []string{"RES-05"}, Reason: "no Chaos Mesh"}}
+	quick := Demand{Profile: "quick", Faults: []string{"RES-02", "RES-03", "RES-05"}}
 	for name, c := range map[string]struct {
 		*Claim
 		Demand
 		want string // in the error
 	}{
 		"only a profile":       {smoke, Demand{Profile: "smoke"}, ""},
-		"a fault":              {disrupted, quick, ""},
+		"two faults":           {disrupted, quick, ""},
+		"one fault":            {&oneFault, quick, "injected only one of the faults"},
+		"not on kind":          {&notOnKind, quick, ""},
+		"without Chaos Mesh":   {&noChaosMesh, quick, "left out RES-05 (no Chaos Mesh)"},
 		"no fault":             {faultless, quick, "injected none of the faults of profile quick"},
 		"a gate":               {gated, Demand{Profile: "upgrade gate"}, ""},
 		"a gate of manifests":  {claim("upgrade gate from 2.0.4 to 2.0.4"), Demand{Profile: "upgrade gate"}, ""},
