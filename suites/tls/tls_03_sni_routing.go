@@ -1,9 +1,11 @@
 package tls
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -35,6 +37,9 @@ var anyServerName = conformance.Cause{ID: "ingress-for-any-host", Legacy: true}
 var _ = conformance.Assert(tls03, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("discovering the routes to Vault")
 	routes := conformance.Observe(routesToDial(ctx, r))
+	if r.InSandbox() {
+		return onlyHosts(r, routes.open)
+	}
 	own := conformance.Observe(certificateOf(ctx, r.Target)) // nil without TLS; responses are still checked
 
 	r.By("connecting through each route with other server names")
@@ -70,6 +75,17 @@ var _ = conformance.Lint(tls03, conformance.Static{
 	Body:      ofIngresses(func(_ *conformance.Case, d ingress.Route) error { return hasHost(d) }),
 	Remaining: "the responses of the ingress to other server names", Settings: []string{"rules", "defaultBackend"},
 })
+
+// onlyHosts evaluates the routes of a sandbox. Its Traefik ignores the server name, whatever the user's controller does.
+func onlyHosts(r *conformance.Case, routes []ingress.Route) error {
+	var failures []error
+	for _, d := range routes {
+		failures = append(failures, hasHost(d))
+	}
+	const why = "a substitute serves the Ingress here, so only your cluster can show how your controller treats other server names"
+	r.NotTested(why)
+	return cmp.Or(errors.Join(failures...), r.NotApplicable(why))
+}
 
 func hasHost(d ingress.Route) error {
 	if d.Host == "" {

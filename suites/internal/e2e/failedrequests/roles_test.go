@@ -2,6 +2,7 @@ package failedrequests
 
 import (
 	"cmp"
+	"crypto/tls"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -98,6 +99,27 @@ func TestKeyStoreWithoutAnAccessLogIsReported(t *testing.T) {
 		got := r.evaluate("OPS-03", injection{})
 		if !got.Inapplicable || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], "vault-unseal-share-*") {
 			t.Errorf("OPS-03 is %s (%s) with warnings %q, want not applicable with a warning that names the secrets", got.Outcome(), got.Reason, got.Warnings)
+		}
+	})
+}
+
+func TestSubstituteIngressDoesNotFailTheServerNameCheck(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		vault := healthy(t)
+		vault.ingressCertificate = func(name string) *tls.Certificate {
+			if strings.HasSuffix(name, publicHost) { // which includes its subdomains
+				return nil
+			}
+			return vault.otherCA
+		}
+		r := vault.start().mustSetUp(false)
+		if got := r.evaluate("TLS-03", injection{}); got.Status != report.Failed {
+			t.Errorf("outside a sandbox, TLS-03 is %s: %s", got.Outcome(), got.Reason)
+		}
+		sandbox := conformance.Options{Substitutions: []report.Substitution{{}}}
+		r.Evaluator = must(runner.NewEvaluator(t.Context(), r.target, sandbox, runner.Clients{}))
+		if got := r.evaluate("TLS-03", injection{}); got.DisplayOutcome() != report.Untested {
+			t.Errorf("in a sandbox, TLS-03 is %s: %s", got.DisplayOutcome(), got.Reason)
 		}
 	})
 }
