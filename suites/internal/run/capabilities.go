@@ -119,6 +119,8 @@ func (pl *planner) leftOut() (groups []report.LeftOut) {
 		why := pl.lacking.reason(c.Uses)
 		if pl.lackedChaosMesh(c.ID) {
 			why = pl.lacking[conformance.ChaosMesh]
+		} else if pl.lacksOnlyPartitions(c) {
+			why = pl.outOfScope(c)
 		} else if why != pl.outOfScope(c) { // the check would not apply even with the capability
 			continue
 		}
@@ -126,11 +128,17 @@ func (pl *planner) leftOut() (groups []report.LeftOut) {
 			groups = withLeftOut(groups, c.ID, why)
 		}
 	}
-	for i := range groups { // no real cluster is kind, but any can have Chaos Mesh
-		groups[i].Required = groups[i].Reason == pl.lacking[conformance.ChaosMesh]
+	for i := range groups { // no user's cluster is the kind cluster, so its faults cannot be a condition
+		groups[i].Required = groups[i].Reason != needsKind
 	}
 	slices.SortFunc(groups, func(a, b report.LeftOut) int { return strings.Compare(a.Reason, b.Reason) })
 	return groups
+}
+
+// lacksOnlyPartitions reports whether a check would apply if the run could partition Vault's pods.
+func (pl *planner) lacksOnlyPartitions(c conformance.Check) bool {
+	others := conformance.Check{Needs: c.Needs &^ (c.MeasuredWithout | conformance.NeedPartition)}
+	return c.Needs.Include(conformance.NeedPartition) && pl.traits.NoPartition != "" && others.Lacks(pl.traits) == ""
 }
 
 func (pl *planner) lackedChaosMesh(id string) bool {

@@ -155,7 +155,7 @@ func (pl *planner) preview() Plan {
 		p.Notes = []string{loginNote}
 	}
 	if len(p.Disruptions) > 0 && slices.ContainsFunc(p.LeftOut, func(l report.LeftOut) bool { return l.Required }) {
-		p.Notes = append(p.Notes, "Without the faults that require Chaos Mesh, the run cannot certify Vault: its best verdict is chosen-passed.")
+		p.Notes = append(p.Notes, "Without the faults that it leaves out, the run cannot certify Vault: its best verdict is chosen-passed.")
 	}
 	rehearsed := slices.ContainsFunc(forecast.left, func(c registered) bool { return c.Check.Gate == conformance.GateUnprovenUnsealer })
 	if p.hasFaults() && !rehearsed && withoutStandby(t) == "" {

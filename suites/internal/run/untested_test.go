@@ -59,20 +59,24 @@ func TestEveryOutputNamesTheUntestedFaults(t *testing.T) {
 	}
 }
 
-func TestFailoverWithoutChaosMeshCertifiesNothing(t *testing.T) {
+func TestRunWithoutPartitionsCertifiesNothing(t *testing.T) {
 	checks := checksNamed("RES-01", "RES-04", "RES-05")
-	checks[1].Uses, checks[2].Uses = conformance.KindCluster, conformance.ChaosMesh
+	checks[1].Uses, checks[2].Uses, checks[2].Needs = conformance.KindCluster, conformance.ChaosMesh, conformance.NeedPartition
 	withCatalogue(t, checks...)
-	for i := range registry.Checks {
-		registry.Checks[i].Kind = conformance.Chaos
-	}
-	for reason, want := range map[string]report.Verdict{"": report.Certified, "there is no daemon": report.VerdictPassed} {
+	for _, c := range []struct {
+		noChaosMesh, noPartition string
+		want                     report.Verdict
+	}{
+		{want: report.Certified},
+		{noChaosMesh: "there is no daemon", want: report.VerdictPassed},
+		{noPartition: "its pods have IPv6 addresses", want: report.VerdictPassed},
+	} {
 		g, pl := NewWithT(t), newTestRun(t).plan
-		pl.failover, pl.selected = true, []string{"RES-01", "RES-04", "RES-05"}
-		pl.lacking = missingCapabilities{conformance.KindCluster: needsKind, conformance.ChaosMesh: reason}
+		pl.failover, pl.selected, pl.traits.NoPartition = true, []string{"RES-01", "RES-04", "RES-05"}, c.noPartition
+		pl.lacking = missingCapabilities{conformance.KindCluster: needsKind, conformance.ChaosMesh: c.noChaosMesh}
 		r := &report.Report{Checks: []report.Check{{ID: "RES-01", Level: report.Must, Status: report.Passed}}, LeftOut: pl.leftOut()}
 		report.Judge(r, []string{"RES-01"})
-		g.Expect(r.Verdict).To(Equal(want), "%q", r.Reasons)
-		g.Expect(strings.Join(r.Reasons, "\n")).To(ContainSubstring(reason))
+		g.Expect(r.Verdict).To(Equal(c.want), "%q", r.Reasons)
+		g.Expect(strings.Join(r.Reasons, "\n")).To(ContainSubstring(c.noChaosMesh + c.noPartition))
 	}
 }
