@@ -64,13 +64,17 @@ func requireJSONOutputs(t *testing.T, dir string) {
 func TestReleasedEvidence(t *testing.T) {
 	isolate(t)
 	const digest = "sha256:2c0f6b4bb0d0a3c9e1b5f6a48d5f7e0e1c9a7b3d6f8e2a1c4b5d6e7f8091a2b3"
-	for name, conditions := range map[string][]string{
-		"evidence.json":         {"--profile", "failover", "--digest", digest},
-		"upgrade-evidence.json": {"--profile", "upgrade check", "--from", "1.21.1", "--to", "2.0.4"},
-	} {
-		if _, _, err := execute(t, append([]string{"verify", file994a0ac(name), "--key", file994a0ac("public.pem")}, conditions...)...); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
+	verify := func(name string, conditions ...string) error {
+		_, _, err := execute(t, append([]string{"verify", file994a0ac(name), "--key", file994a0ac("public.pem")}, conditions...)...)
+		return err
+	}
+	if err := verify("upgrade-evidence.json", "--profile", "upgrade check", "--from", "1.21.1", "--to", "2.0.4"); err != nil {
+		t.Error(err)
+	}
+	// That release certified a failover without Chaos Mesh.
+	err := verify("evidence.json", "--profile", "failover", "--digest", digest)
+	if err == nil || !strings.Contains(err.Error(), "has a valid signature") || !strings.Contains(err.Error(), "left out RES-05") {
+		t.Errorf("got %v, want a refusal only for the faults that were left out", err)
 	}
 	key, err := evidence.PublicKey(file994a0ac("public.pem"))
 	if err != nil {
