@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 )
@@ -35,9 +36,14 @@ func ReadToken(flag, path string) ([]byte, error) {
 	return token, nil
 }
 
-// ReadKeys returns the keys, in base64, of the file that a flag names. It logs a warning for each line that it ignores.
+// ReadKeys returns the keys, in base64, of the file or the directory that a flag names. It logs a warning for each
+// part that it ignores. See [ParseKeys] for the formats.
 func ReadKeys(flag, path string) ([][]byte, error) {
-	content, err := Read(bounded.ExpandHome(path))
+	read := Read
+	if info, err := os.Stat(bounded.ExpandHome(path)); err == nil && info.IsDir() {
+		read = readMounted
+	}
+	content, err := read(bounded.ExpandHome(path))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s (%w): pass the path of a file, not a key", flag, err)
 	}
@@ -47,7 +53,8 @@ func ReadKeys(flag, path string) ([][]byte, error) {
 		bounded.Warn(flag + " " + path + ": " + line)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s %s %w: write one key on each line, or save the output of `vault operator init`",
+		return nil, fmt.Errorf("%s %s %w: pass the keys of one Vault: one on each line, the output of `vault operator init`, "+
+			"or that of `kubectl get secret -o yaml`",
 			flag, path, err)
 	}
 	for i, key := range keys {

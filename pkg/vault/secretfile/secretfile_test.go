@@ -83,7 +83,7 @@ func TestKeyFileFormats(t *testing.T) {
 		"//" + key1[2:]:                                                                                 {"//" + key1[2:], ""},
 		strings.ReplaceAll(initText, "Unseal", "Recovery"):                                              {both, ""},
 		fmt.Sprintf(`{"recovery_keys_b64":[%q,%q]}`, key1, key2):                                        {both, ""},
-		fmt.Sprintf(`{"keys":[%q],"keys_base64":[%q]}`, hex1, key1):                                     {key1, ""},
+		fmt.Sprintf(`{"keys":[%q],"keys_base64":[%q]}`, hex1, key1):                                     {hex1, ""},
 		fmt.Sprintf(`{"unseal_keys_hex":[%q]}`, hex1):                                                   {hex1, ""},
 		fmt.Sprintf(`{"keys":[%q]}`, hex1):                                                              {hex1, ""},
 		fmt.Sprintf("[\n %q,\n %q\n]", key1, key2):                                                      {both, ""},
@@ -103,7 +103,7 @@ func TestKeyFileFormats(t *testing.T) {
 		key1 + "\n" + key2[:43]:                         {key1, "line 2: ignoring text that is not an unseal key"},
 		key1 + "\n" + hex1:                              {key1, "line 2: ignoring a duplicate of line 1"},
 		"Unseal Key 1: " + strings.Repeat(key1, 8):      {"", "line 1: ignoring a key that appears to be encrypted"},
-		base64.StdEncoding.EncodeToString([]byte(key1)): {"", "line 1: ignoring a key that is encoded twice"},
+		base64.StdEncoding.EncodeToString([]byte(key1)): {key1, ""},
 	} {
 		keys, ignored, err := ParseKeys([]byte(content))
 		if got := string(bytes.Join(keys, []byte(" "))); got != c.keys || (err == nil) != (c.keys != "") {
