@@ -116,7 +116,7 @@ func writeUpgradeMarkdown(b *bytes.Buffer, r *Report) error {
 	if where := r.Target.where(); where != "" {
 		b.WriteString(EscapeMarkdown(where) + "\n\n")
 	}
-	b.WriteString(v.Lead + "\n")
+	b.WriteString(EscapeMarkdown(v.Lead) + "\n")
 	list("", v.Reasons)
 	for _, g := range v.Groups {
 		fmt.Fprintf(b, "\n### %s\n", g.Title)
