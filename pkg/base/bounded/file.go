@@ -5,18 +5,53 @@ package bounded
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"sync/atomic"
 )
 
 // ErrTooLarge means that a file is larger than its limit.
 var ErrTooLarge = errors.New("too large")
 
+// interrupt is the context of [InterruptReads], or nil.
+var interrupt atomic.Pointer[context.Context]
+
+// InterruptReads makes [ReadFile] stop waiting for a pipe or a terminal once ctx ends, until reset is called. A program
+// that catches signals needs it, because no signal ends that wait. It applies to the process, as signals do.
+func InterruptReads(ctx context.Context) (reset func()) {
+	interrupt.Store(&ctx)
+	return func() { interrupt.Store(nil) }
+}
+
 // ReadFile reads a file of at most limit bytes. It rejects a larger regular file without reading it, and a stream such
 // as a pipe as soon as it exceeds the limit.
 func ReadFile(path string, limit int64) ([]byte, error) {
+	ctx := interrupt.Load()
+	about, err := os.Stat(path)
+	if ctx == nil || err != nil || about.Mode().IsRegular() {
+		return readFile(path, limit)
+	}
+	type result struct {
+		content []byte
+		err     error
+	}
+	done := make(chan result, 1)
+	go func() {
+		content, err := readFile(path, limit)
+		done <- result{content, err}
+	}()
+	select {
+	case r := <-done:
+		return r.content, r.err
+	case <-(*ctx).Done():
+		return nil, context.Cause(*ctx)
+	}
+}
+
+func readFile(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
@@ -61,6 +62,7 @@ func usageErrorf(format string, args ...any) error {
 func Main(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := run.NotifyContext(context.Background())
 	defer stop()
+	defer bounded.InterruptReads(ctx)()
 	err := Run(ctx, args, stdout, stderr)
 	if err != nil && !brokenStdout(err) {
 		printError(stderr, err)
