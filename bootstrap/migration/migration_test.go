@@ -84,7 +84,8 @@ func TestInspectRefuses(t *testing.T) {
 	}{
 		{saved, slices.Concat(seal.Keys{wrong}, source.Keys[1:]), ""},
 		{saved, seal.Keys{wrong, source.Keys[0]}, "do not unseal the snapshot"},
-		{saved, source.Keys[:1], "requires 2 unseal keys, but --keys-file has 1"},
+		{saved, source.Keys[:1], "requires 2 unseal keys, and got 1"},
+		{saved, slices.Repeat(seal.Keys{wrong}, 200), "too many keys"},
 		{saved[:len(saved)/2], source.Keys, "not a complete Vault snapshot"},
 		{withKMS, source.Keys, `seal "gcpckms"`},
 	} {

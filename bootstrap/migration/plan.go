@@ -100,7 +100,7 @@ func (p Plan) Send(w io.Writer) error {
 	// learn that it is not a member of that cluster, and shut down permanently.
 	without := []string{leaderLock}
 	if p.RemoveAuditDevices {
-		without = append(without, barrier.AuditTablePath, barrier.LocalAuditTablePath)
+		without = append(without, snapshot.AuditTables...)
 	}
 	return snapshot.CopyWithout(w, p.archive, without...)
 }

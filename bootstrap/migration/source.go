@@ -34,8 +34,11 @@ const (
 // otherProducts names the products whose version numbers resemble Vault's, by an entry that only they have.
 var otherProducts = map[string]string{"core/root-key": "OpenBao", "core/autoloaded-license": "Vault Enterprise"}
 
-// ErrKeys means that no combination of the keys decrypts a snapshot.
-var ErrKeys = errors.New("the keys do not unseal the snapshot: they are from another Vault, or from before or after a rekey")
+// Errors of [Inspect] that are caused by the keys, and not by the snapshot.
+var (
+	ErrKeys        = errors.New("the keys do not unseal the snapshot")
+	ErrTooManyKeys = errors.New("there are too many keys to try all their combinations")
+)
 
 // Source is the Vault that took a snapshot.
 type Source struct {
@@ -63,7 +66,7 @@ type token struct {
 func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
 	info, err := snapshot.Check(io.NewSectionReader(archive, 0, math.MaxInt64))
 	if err != nil {
-		return nil, fmt.Errorf("%w: save one with `vault operator raft snapshot save`", err)
+		return nil, err
 	}
 	switch {
 	case info.AutoUnseal():
@@ -71,14 +74,13 @@ func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
 			"first change its seal with `vault operator unseal -migrate`", info.Type)
 	case info.Threshold == 0:
 		return nil, errors.New("the snapshot has no seal configuration: save one from an initialized Vault")
-	case len(keys) < info.Threshold:
-		return nil, fmt.Errorf("the snapshot requires %d unseal keys, but --keys-file has %d", info.Threshold, len(keys))
 	}
-	set, keyring, err := keys.Open(info.Keys)
+	set, err := selectKeys(info, keys)
+	if err != nil {
+		return nil, err
+	}
+	_, keyring, err := set.Open(info.Keys)
 	defer keyring.Wipe()
-	if errors.Is(err, barrier.ErrWrongKey) {
-		return nil, ErrKeys
-	}
 	s := &Source{archive: archive, keys: set}
 	if err != nil {
 		return nil, fmt.Errorf("%w: check that the source can restart", err)
@@ -95,6 +97,23 @@ func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
 		return nil, errors.New("the snapshot does not record a version of Vault: upgrade the source, and save another")
 	}
 	return s, nil
+}
+
+func selectKeys(info snapshot.Info, keys seal.Keys) (seal.Keys, error) {
+	if len(keys) < info.Threshold {
+		return nil, fmt.Errorf("%w: it requires %d unseal keys, and got %d: add the others to the keys file", ErrKeys, info.Threshold, len(keys))
+	}
+	if err := info.Keys.CheckFormat(); err != nil {
+		return nil, fmt.Errorf("%w: check that the source can restart", err)
+	}
+	set, complete := keys.Select(info.Threshold, info.Keys.RootKey().Fits)
+	switch {
+	case set != nil:
+		return set, nil
+	case complete:
+		return nil, fmt.Errorf("%w: they are from another Vault, or from before or after a rekey", ErrKeys)
+	}
+	return nil, fmt.Errorf("%w: the snapshot requires %d of the %d, so pass only the keys of its Vault", ErrTooManyKeys, info.Threshold, len(keys))
 }
 
 // Keys returns a set of the keys that unseals the snapshot. It shares their memory.

@@ -36,6 +36,11 @@ const (
 	sealedFile = "SHA256SUMS.sealed"
 )
 
+// IsPart reports whether a snapshot has a file with this name.
+func IsPart(name string) bool {
+	return name == metaFile || name == stateFile || name == sumsFile || name == sealedFile
+}
+
 // Meta is the metadata at the start of a snapshot.
 type Meta struct {
 	Index uint64 // Raft index of the last change

@@ -15,6 +15,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/barrier"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
 )
 
@@ -90,6 +91,9 @@ func Entries(archive io.ReaderAt, visit func(Entry) error) error {
 		return nil
 	})
 }
+
+// AuditTables are the keys of the entries that list the audit devices.
+var AuditTables = []string{barrier.AuditTablePath, barrier.LocalAuditTablePath}
 
 // CopyWithout copies an archive that has passed [Check], except for the entries with the given keys. The copy keeps the
 // original's sealed checksums, so only a forced restore accepts it.

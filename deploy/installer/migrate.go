@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
@@ -13,6 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/bootstrap/migration"
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -22,7 +22,8 @@ import (
 // MigrateOptions configures Migrate.
 type MigrateOptions struct {
 	DeployOptions
-	// Snapshot, KeysFile and TokenFile are the paths of the source's files. TokenFile may be empty.
+	// Snapshot, KeysFile and TokenFile are the paths of the source's files. Snapshot may be - for standard
+	// input, and TokenFile may be empty.
 	Snapshot, KeysFile, TokenFile string
 	// These apply only to the new Vault.
 	RevokeRootTokens, RemoveAuditDevices bool
@@ -36,12 +37,20 @@ func (i Installer) Migrate(ctx context.Context, o MigrateOptions) error {
 	if err != nil {
 		return Invalid(err)
 	}
-	archive, err := os.Open(o.Snapshot)
+	plan := migration.Plan{RevokeRootTokens: o.RevokeRootTokens, RemoveAuditDevices: o.RemoveAuditDevices}
+	keys, err := secretfile.ReadKeys("--keys-file", o.KeysFile)
+	if err == nil && o.TokenFile != "" {
+		plan.Token, err = secretfile.ReadToken("--admin-token-file", o.TokenFile)
+	}
 	if err != nil {
-		return Invalid(fmt.Errorf("reading --from-snapshot: %w", err))
+		return Invalid(err)
+	}
+	archive, err := snapshotfile.Open(ctx, o.Snapshot)
+	if err != nil {
+		return Invalid(fmt.Errorf("reading --from-snapshot %s: %w", o.Snapshot, err))
 	}
 	defer archive.Close()
-	plan, err := o.plan(archive)
+	plan.Source, err = migration.Inspect(archive.Reader(ctx), keys)
 	if err != nil {
 		return Invalid(err)
 	}
@@ -57,18 +66,6 @@ func (i Installer) Migrate(ctx context.Context, o MigrateOptions) error {
 		return d.Migrate(ctx, config, client, plan, o.Timeout, o.Out)
 	}
 	return i.deploy(ctx, settings, o.DeployOptions)
-}
-
-func (o MigrateOptions) plan(archive io.ReaderAt) (plan migration.Plan, err error) {
-	plan.RevokeRootTokens, plan.RemoveAuditDevices = o.RevokeRootTokens, o.RemoveAuditDevices
-	keys, err := secretfile.ReadKeys("--keys-file", o.KeysFile)
-	if err == nil && o.TokenFile != "" {
-		plan.Token, err = secretfile.ReadToken("--admin-token-file", o.TokenFile)
-	}
-	if err == nil {
-		plan.Source, err = migration.Inspect(archive, keys)
-	}
-	return plan, err
 }
 
 // ForMigration returns the settings of a stack that receives the data of a Vault with the given version.

@@ -30,6 +30,8 @@ type Drill struct {
 	Probes   []string `json:"probes,omitempty"`
 	// FromManifests means that the drill ran on kind, without the original Vault.
 	FromManifests bool `json:"fromManifests,omitempty"`
+	// KeysRejected means that the backup's checksums are valid, but the keys do not unseal it.
+	KeysRejected bool `json:"keysRejected,omitempty"`
 }
 
 // describeDrill replaces the texts and figures that are about an upgrade.
@@ -38,6 +40,8 @@ func (v *upgradeView) describeDrill() {
 	v.Subject, v.Tiles = strings.TrimSpace("Restore drill for Vault "+r.Upgrade.From), nil
 	backup := cmp.Or(d.Backup, "the backup")
 	switch {
+	case d.KeysRejected:
+		v.Lead = "These keys do not unseal " + backup + ". The file itself is intact."
 	case r.Verdict == NotCertified:
 		v.Lead = "Do not rely on " + backup + "."
 	case denied(r):

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -22,7 +23,8 @@ import (
 type DrillOptions struct {
 	// Backup is a snapshot file, or a gs:// or s3:// prefix whose newest object is used. The hardened stack needs none.
 	Backup string
-	// KeysFile has the unseal or recovery keys. The default is the key store, or sharesFile of TargetFile.
+	// KeysFile is a file or a directory with the unseal or recovery keys. The default is the key store, or sharesFile of
+	// TargetFile.
 	KeysFile string
 	// MaxAge is the maximum age of the backup. The default is backup.maxAge of TargetFile, or 48 hours.
 	MaxAge time.Duration
@@ -54,7 +56,7 @@ func Drill(t testing.TB, opts DrillOptions) *report.Report {
 
 // run returns no report for invalid options.
 func (o DrillOptions) run(ctx context.Context, out io.Writer, timeout time.Duration) (_ *report.Report, err error) {
-	if o.Backup == drill.Stdin {
+	if o.Backup == snapshotfile.Stdin {
 		return nil, errors.New("a test has no standard input: set Backup to a file")
 	}
 	shared := Options{

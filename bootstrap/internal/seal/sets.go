@@ -62,11 +62,14 @@ func (k Keys) Sets(threshold int) iter.Seq[Keys] {
 
 // Find returns the first set whose combined key fits, or nil.
 func (k Keys) Find(threshold int, fits func(key []byte) bool) Keys {
-	return first(k.Sets(threshold), func(set Keys) bool {
-		key := set.at(0)
-		defer clear(key)
-		return key != nil && fits(key)
-	})
+	return first(k.Sets(threshold), func(set Keys) bool { return set.combineTo(fits) })
+}
+
+// combineTo reports whether the combined key of a set fits.
+func (k Keys) combineTo(fits func(key []byte) bool) bool {
+	key := k.at(0)
+	defer clear(key)
+	return key != nil && fits(key)
 }
 
 func first(sets iter.Seq[Keys], matches func(Keys) bool) Keys {

@@ -67,6 +67,26 @@ func TestFind(t *testing.T) {
 	}
 }
 
+func TestSelect(t *testing.T) {
+	key, s := split(5, 3)
+	_, other := split(100, 3)
+	for name, c := range map[string]struct {
+		keys            Keys
+		found, complete bool
+	}{
+		"adjacent among many":  {slices.Concat(other, s[:3]), true, true},
+		"scattered among 40":   {slices.Concat(s[:1], other[:20], s[1:2], other[20:37], s[2:3]), true, true},
+		"scattered among many": {slices.Concat(s[:1], other, s[1:3]), false, false},
+		"40 wrong ones":        {other[:40], false, true},
+		"41 wrong ones":        {other[:41], false, false},
+		"too few":              {s[:2], false, true},
+	} {
+		if set, complete := c.keys.Select(3, is(key)); (set != nil) != c.found || complete != c.complete {
+			t.Errorf("%s: got %d keys, complete %t", name, len(set), complete)
+		}
+	}
+}
+
 // Each completed rekey is found, although interrupted ones have shifted the versions of some secrets.
 func TestFindAmongPartlyStoredRekeys(t *testing.T) {
 	for _, c := range []struct{ shares, threshold, rekeys int }{{5, 3, 24}, {1, 1, 24}, {3, 2, 12}, {3, 3, 6}, {7, 4, 8}} {

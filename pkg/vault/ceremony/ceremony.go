@@ -129,7 +129,7 @@ func (c *caller) submit(ctx context.Context, begun *attempt, source Shares) (don
 			return done, err
 		}
 	}
-	return nil, err
+	return nil, fmt.Errorf("%w; the search ends after %d combinations, so supply only the current keys", err, maxSets)
 }
 
 // anyOf submits each combination that includes the last key until Vault accepts one. The other combinations were

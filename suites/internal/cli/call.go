@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -166,7 +167,7 @@ func (c *Call) readFlags(cmd *cobra.Command, args []string) (err error) {
 	c.console = console.New(c.stderr, filepath.Join(c.Artifacts, environment.LogFile), c.verbose)
 	slog.SetDefault(c.console.Logger())
 	c.Registry = c.options.Registry
-	if err := c.selection().Validate(); err != nil && uses(cmd, "kubeconfig") {
+	if err := cmp.Or(c.selection().Validate(), c.checkKubeconfigFiles()); err != nil && uses(cmd, "kubeconfig") {
 		return coded{err, exitUsage}
 	}
 	return c.checkKindFlags()

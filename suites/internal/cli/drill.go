@@ -1,14 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
@@ -20,6 +19,9 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/drill"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
+
+// keyForms summarizes what secretfile.ReadKeys accepts.
+const keyForms = "a file with one on each line, the output of 'vault operator init' or 'kubectl get secret', or a mounted Secret"
 
 // drillCall is the state of the command drill.
 type drillCall struct {
@@ -38,7 +40,7 @@ func (c *Call) drillCommand() *cobra.Command {
 The result has the backup's age, the recovery time and what was readable.
 'vaultproof setup drill' prints the permissions that the drill requires.
 
-BACKUP is a Raft snapshot file, - for standard input, or a gs:// or s3:// prefix, whose newest object is used.
+BACKUP is a Raft snapshot file, - for standard input, or a gs:// or s3:// prefix, whose newest snapshot is used.
 The hardened stack needs none. With --manifests, the drill runs on a local kind cluster, without your Vault.
 
 The report is written to latest-drill in the artifacts directory. The flags of 'upgrade gate' for seals, images,
@@ -48,7 +50,7 @@ JUnit and evidence apply too.`,
 	}
 	cmd := &cobra.Command{}
 	flags := cmd.Flags()
-	flags.StringVar(&d.keysFile, "keys-file", "", "`FILE` with one unseal or recovery key per line (default: the key store, or sharesFile of --target)")
+	flags.StringVar(&d.keysFile, "keys-file", "", "`PATH` of the unseal or recovery keys: "+keyForms+" (default: the key store, or sharesFile of --target)")
 	durationVar(flags, &d.opts.Rehearsal.MaxAge, "max-age", 0, "maximum age of the backup (default: backup.maxAge of --target, or 48h)")
 	flags.StringVar(&d.junit, "junit", "", "write the results as JUnit XML to `FILE`")
 	d.manifests.addTo(cmd, "take Vault's configuration from the rendered manifests in `PATH`, and run the drill on kind")
@@ -70,22 +72,16 @@ JUnit and evidence apply too.`,
 
 // validate checks the arguments, and reads the files that they name.
 func (d *drillCall) validate() (err error) {
-	d.opts.Stdin = d.cmd.InOrStdin()
 	if len(d.args) > 0 {
 		d.opts.Backup = d.args[0]
 	}
-	file, isFile := d.opts.Stdin.(*os.File)
 	switch {
 	case len(d.args) > 1:
 		return fmt.Errorf("drill restores one backup, got %d", len(d.args))
 	case d.opts.Backup == "" && (len(d.args) > 0 || d.usesManifests()):
 		return errors.New("the backup is missing: pass a snapshot file, - for standard input, or a gs:// or s3:// prefix")
-	case d.opts.Backup == drill.Stdin && d.manifests.path == "-":
-		return errors.New("only one of the backup and --manifests can be standard input: write the other to a file")
-	case d.opts.Backup == drill.Stdin && isFile && term.IsTerminal(int(file.Fd())):
-		return errors.New("standard input is a terminal: pipe the backup into the command, or pass its file")
 	}
-	if err := drill.CheckBackup(d.opts.Backup); err != nil {
+	if err := cmp.Or(d.checkStdin(d.opts.Backup), drill.CheckBackup(d.opts.Backup)); err != nil {
 		return err
 	}
 	copies := &d.opts.Rehearsal

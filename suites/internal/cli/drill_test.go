@@ -12,6 +12,15 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/imitation"
 )
 
+// The short command has copies of the flags of upgrade gate.
+func TestGateReadsTheFlagsOfTheRehearsal(t *testing.T) {
+	isolate(t)
+	for flag, want := range map[string]string{"--test-command=": "--test-command is empty", "--from-snapshot=.": "is a directory"} {
+		_, _, err := execute(t, "gate", "--context=none", "--to=2.0.4", "--artifacts", t.TempDir(), flag)
+		NewWithT(t).Expect(err).To(MatchError(ContainSubstring(want)))
+	}
+}
+
 func TestDrillWithoutACluster(t *testing.T) {
 	isolate(t)
 	t.Chdir(t.TempDir())

@@ -35,15 +35,18 @@ What becomes of the source's settings:
 			if !c.onUserCluster() {
 				return usageErrorf("migrate requires --context NAME or --kubeconfig FILE for the cluster of the new Vault")
 			}
+			if err := c.checkStdin(opts.Snapshot); err != nil {
+				return coded{err, exitUsage}
+			}
 			opts.Flags = c.givenFlags()
 			return withInstallerCode(c.installer().Migrate(ctx, opts))
 		}),
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&opts.Settings, "config", "", "YAML `FILE` with the settings; see 'deploy --example'")
-	flags.StringVar(&opts.Snapshot, "from-snapshot", "", "`FILE` from 'vault operator raft snapshot save' (required)")
+	flags.StringVar(&opts.Snapshot, "from-snapshot", "", "`FILE` from 'vault operator raft snapshot save', or - for standard input (required)")
 	flags.StringVar(&opts.KeysFile, "keys-file", "",
-		"`FILE` with the source's unseal keys: one on each line, or the output of 'vault operator init' (required)")
+		"`PATH` of the source's unseal keys: "+keyForms+" (required)")
 	flags.StringVar(&opts.TokenFile, "admin-token-file", "",
 		"`FILE` with a token of the source that can update sys/generate-root/*; required from Vault 2.0")
 	flags.BoolVar(&opts.RevokeRootTokens, "revoke-root-tokens", false,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -91,18 +92,18 @@ and signatures that it issues are valid, and your Vault has no record of them.`,
 // validates them and completes opts.
 func (u *upgradeCall) addRehearsalFlags(cmd *cobra.Command, opts *rehearse.Options) (validate func() error) {
 	validateCopies := u.addCopyFlags(cmd, opts)
-	cmd.Flags().StringVar(&opts.Snapshot, fromSnapshotFlag, "", "restore the Raft snapshot in `FILE` instead of taking one")
+	cmd.Flags().StringVar(&opts.Snapshot, fromSnapshotFlag, "", "restore the Raft snapshot in `FILE`, or - for standard input, instead of taking one")
 	cmd.Flags().Bool("require-keys", false, "")
 	cmd.Flags().Lookup("require-keys").Hidden = true // this is always on, but copies of the pipeline templates pass it
 	readTest := u.testCommand(cmd, opts)
 	return func() error {
-		if err := cmp.Or(validateCopies(), readTest()); err != nil || !cmd.Flags().Changed(fromSnapshotFlag) {
+		if err := cmp.Or(validateCopies(), readTest()); err != nil || !u.cmd.Flags().Changed(fromSnapshotFlag) {
 			return err
 		}
 		if opts.Snapshot == "" {
 			return errors.New("--from-snapshot is empty: set a file or omit the flag")
 		}
-		if err := rehearse.CheckSnapshotFile(opts.Snapshot); err != nil {
+		if err := cmp.Or(u.checkStdin(opts.Snapshot), snapshotfile.CheckPath(opts.Snapshot)); err != nil {
 			return fmt.Errorf("invalid --from-snapshot: %w", err)
 		}
 		return nil
@@ -140,7 +141,7 @@ func (u *upgradeCall) testCommand(cmd *cobra.Command, opts *rehearse.Options) fu
 		"run the shell `COMMAND` with VAULT_ADDR, VAULT_TOKEN and VAULT_CACERT of the upgraded copy; a failure is a finding")
 	return func() error {
 		switch {
-		case !cmd.Flags().Changed(testCommandFlag):
+		case !u.cmd.Flags().Changed(testCommandFlag):
 		case strings.TrimSpace(*line) == "":
 			return errors.New("--test-command is empty: set a command or omit the flag")
 		case u.check.To == "" && !u.usesManifests(): // the gate takes the version from the manifests

@@ -8,10 +8,8 @@ import (
 	"io"
 	"net/url"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +18,8 @@ import (
 	"google.golang.org/api/option"
 	"google.golang.org/api/storage/v1"
 
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
 
@@ -43,11 +43,12 @@ func parseBucket(text string) (l location, err error) {
 type object struct {
 	name    string
 	created time.Time
+	size    int64
 	open    func() (io.ReadCloser, error)
 }
 
 // fromBucket reads the newest backup under a prefix.
-func fromBucket(ctx context.Context, text string) (*rehearse.Archive, error) {
+func (d *drill) fromBucket(ctx context.Context, text string) (*rehearse.Archive, error) {
 	l, err := parseBucket(text)
 	if err != nil {
 		return nil, err
@@ -56,42 +57,25 @@ func fromBucket(ctx context.Context, text string) (*rehearse.Archive, error) {
 	if l.scheme == "gs" {
 		list = listGoogle
 	}
-	var newest object
-	err = list(ctx, l, func(o object) {
-		if l.selects(o) && (newest.name == "" || l.compare(o, newest) > 0) {
-			newest = o
-		}
-	})
+	found := candidates{prefix: l.prefix}
+	err = list(ctx, l, found.add)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("listing %s: %w", text, err)
-	case newest.name == "":
+	case len(found.newest) == 0:
 		return rehearse.MissingArchive(text, errNoBackup), nil
 	}
-	return receive(ctx, l.scheme+"://"+l.bucket+"/"+newest.name, newest.open)
-}
-
-// selects excludes folders, and other objects than the snapshot that the user has named.
-func (l location) selects(o object) bool {
-	return !strings.HasSuffix(o.name, "/") && (path.Ext(l.prefix) != ".snap" || o.name == l.prefix)
-}
-
-// companions are the extensions of the files that a backup job writes next to a snapshot.
-var companions = strings.Fields(".sha1 .sha256 .sha256sum .sha512 .md5 .sig .asc .json .txt .log .tmp .part .partial")
-
-// compare prefers the object that the prefix names, then those in the folder that it names, then snapshots to other
-// files such as checksums, and then the newest.
-func (l location) compare(a, b object) int {
-	rank := func(o object) (rank int) {
-		isData, isSnapshot := !slices.Contains(companions, path.Ext(o.name)), strings.Contains(path.Base(o.name), ".snap")
-		for i, holds := range []bool{isSnapshot, isData, strings.HasPrefix(o.name, l.prefix+"/"), o.name == l.prefix} {
-			if holds {
-				rank += 1 << i
-			}
+	root := l.scheme + "://" + l.bucket + "/"
+	backup, newer := found.choose()
+	if len(newer) > 0 {
+		note := "the newer object " + root + newer[0].name + " was passed over, because it could not be read as a Raft snapshot"
+		if len(newer) > 1 {
+			note += ", like " + english.Count(len(newer)-1, "other")
 		}
-		return rank
+		d.notes = append(d.notes, note)
 	}
-	return cmp.Or(cmp.Compare(rank(a), rank(b)), a.created.Compare(b.created), cmp.Compare(a.name, b.name))
+	file, err := snapshotfile.Stream(ctx, backup.open)
+	return rehearse.NewArchive(root+backup.name, file, err)
 }
 
 // amazonRegion excludes the regions of other providers, such as auto, for which the client would contact Amazon.
@@ -120,7 +104,7 @@ func listS3(ctx context.Context, l location, visit func(object)) error {
 		if o.Err != nil {
 			return fmt.Errorf("%w (at %s, with $AWS_ACCESS_KEY_ID or the profile in ~/.aws)", o.Err, endpoint.Host)
 		}
-		visit(object{o.Key, o.LastModified, func() (io.ReadCloser, error) {
+		visit(object{o.Key, o.LastModified, o.Size, func() (io.ReadCloser, error) {
 			return client.GetObject(ctx, l.bucket, o.Key, minio.GetObjectOptions{})
 		}})
 	}
@@ -148,7 +132,7 @@ func listGoogle(ctx context.Context, l location, visit func(object)) error {
 			if err != nil {
 				return fmt.Errorf("reading the creation time of %s: %w", o.Name, err)
 			}
-			visit(object{o.Name, created, func() (io.ReadCloser, error) {
+			visit(object{o.Name, created, int64(o.Size), func() (io.ReadCloser, error) {
 				response, err := service.Objects.Get(l.bucket, o.Name).Context(ctx).Download()
 				if err != nil {
 					return nil, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -34,14 +35,20 @@ func withoutCloudSettings(t *testing.T) {
 }
 
 // startCloudStorage serves empty objects in the bucket backups. The first is the oldest.
-func startCloudStorage(t *testing.T, names ...string) {
+func startCloudStorage(t *testing.T, names ...string) { startCloudStorageWith(t, nil, names...) }
+
+func startCloudStorageWith(t *testing.T, contents map[string][]byte, names ...string) {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /storage/v1/b/backups/o/{name}", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("GET /storage/v1/b/backups/o/{name}", func(w http.ResponseWriter, r *http.Request) {
+		_, _ = w.Write(contents[r.PathValue("name")])
+	})
 	mux.HandleFunc("GET /storage/v1/b/backups/o", func(w http.ResponseWriter, r *http.Request) {
 		var page storage.Objects
 		for i, name := range names {
 			if strings.HasPrefix(name, r.FormValue("prefix")) {
-				page.Items = append(page.Items, &storage.Object{Name: name, TimeCreated: time.Unix(int64(i), 0).Format(time.RFC3339)})
+				page.Items = append(page.Items, &storage.Object{
+					Name: name, Size: uint64(len(contents[name])), TimeCreated: time.Unix(int64(i), 0).Format(time.RFC3339),
+				})
 			}
 		}
 		_ = json.NewEncoder(w).Encode(page)
@@ -62,21 +69,60 @@ func reasons(r *report.Report) (all string) {
 
 func TestTheNewestBackupIsSelected(t *testing.T) {
 	startCloudStorage(t, "vault/z.snap", "vault/z.snap.1", "vault/2027/01/a 100%.snap", "vault/a.sha256", "vault/new/",
-		"vault-staging/b.snap", "raw/1", "raw/2", "raw/2.sha256", "packed/1.snap", "packed/2.snap.gz", "packed/2.snap.md5")
+		"vault-staging/b.snap", "raw/1", "raw/2", "raw/2.sha256", "packed/1.snap.gz", "packed/2.snap.gz", "packed/2.snap.md5")
 	for prefix, want := range map[string]string{
 		"vault": "vault/2027/01/a 100%.snap", "vault/": "vault/2027/01/a 100%.snap", "vault/z.snap": "vault/z.snap",
-		"vault-s": "vault-staging/b.snap", "": "packed/2.snap.gz", "raw": "raw/2", "packed": "packed/2.snap.gz",
+		"vault-s": "vault-staging/b.snap", "": "vault-staging/b.snap", "raw": "raw/2", "packed": "packed/2.snap.gz",
 	} {
-		r := withoutCluster(t.Context(), t, "gs://backups/"+prefix, nil)
+		r := withoutCluster(t.Context(), t, "gs://backups/"+prefix)
 		g := NewWithT(t)
 		g.Expect(r.Drill.Backup).To(Equal("gs://backups/"+want), "prefix %q", prefix)
 		g.Expect(reasons(r)).To(ContainSubstring("it is empty"))
 	}
 }
 
+func TestTheNewestSnapshotIsSelectedByItsContent(t *testing.T) {
+	sound := soundSnapshot(t)
+	contents := map[string][]byte{"before-upgrade.snap": sound, "backup-08": sound, "backup-09": sound, "cut": sound[:2000],
+		"backup.gpg": sound[1:], "new.snap.gpg": sound[1:], "new.snap.asc": sound[1:]}
+	for _, c := range []struct{ oldestFirst, want, passedOver string }{
+		{"before-upgrade.snap backup-09", "backup-09", ""},
+		{"before-upgrade.snap cut", "cut", ""},
+		{"before-upgrade.snap backup-09 _SUCCESS", "backup-09", "_SUCCESS"},
+		{"before-upgrade.snap backup.gpg", "before-upgrade.snap", "backup.gpg"},
+		{"before-upgrade.snap new.snap.gpg new.snap.done", "new.snap.gpg", "new.snap.done"},
+		{"before-upgrade.snap new.snap.asc", "new.snap.asc", ""},
+		{"before-upgrade.snap empty.snap", "empty.snap", ""},
+		{"backup-08 backup-09 backup-10", "backup-10", ""}, // the last run has left an empty object
+		{"backup.gpg _SUCCESS", "backup.gpg", "_SUCCESS"},
+	} {
+		g := NewWithT(t)
+		startCloudStorageWith(t, contents, strings.Fields(c.oldestFirst)...)
+		r := withoutCluster(t.Context(), t, "gs://backups")
+		g.Expect(r.Drill.Backup+reasons(r)).To(ContainSubstring("gs://backups/"+c.want), c.oldestFirst)
+		if c.passedOver == "" {
+			g.Expect(r.Remarks).To(BeEmpty(), c.oldestFirst)
+		} else {
+			g.Expect(r.Remarks).To(ConsistOf(ContainSubstring("gs://backups/"+c.passedOver+" was passed over")), c.oldestFirst)
+		}
+	}
+}
+
+func TestTheNameOfAnObjectStaysText(t *testing.T) {
+	const name = "<i id=\"odd\">x</i> [a](b)\x1b\n# heading.snap"
+	startCloudStorage(t, name)
+	artifacts := t.TempDir()
+	must(t, report.WriteUpgrade(artifacts, withoutCluster(t.Context(), t, "gs://backups"), ""))
+	page, err := os.ReadFile(filepath.Join(artifacts, report.LatestDrill, report.MarkdownFile))
+	must(t, err)
+	g := NewWithT(t)
+	g.Expect(string(page)).To(ContainSubstring("heading.snap"))
+	g.Expect(string(page)).NotTo(MatchRegexp(`<i|\[a\]\(|\x1b|\n# heading`))
+}
+
 func TestAMissingSnapshotIsNotReplacedByASimilarOne(t *testing.T) {
 	startCloudStorage(t, "nightly.snap.bak")
-	NewWithT(t).Expect(reasons(withoutCluster(t.Context(), t, "gs://backups/nightly.snap", nil))).To(ContainSubstring("none exists"))
+	NewWithT(t).Expect(reasons(withoutCluster(t.Context(), t, "gs://backups/nightly.snap"))).To(ContainSubstring("none exists"))
 }
 
 func TestNoServerIsContactedUnlessTheUserNamesIt(t *testing.T) {
@@ -133,7 +179,7 @@ func TestS3(t *testing.T) {
 		_, err := client.PutObject(t.Context(), "backups", name, bytes.NewReader(header), int64(len(header)), minio.PutObjectOptions{})
 		must(t, err)
 	}
-	drillOf := func(backup string) *report.Report { return withoutCluster(t.Context(), t, backup, nil) }
+	drillOf := func(backup string) *report.Report { return withoutCluster(t.Context(), t, backup) }
 	newest := drillOf("s3://backups/vault")
 	g.Expect(newest.Drill.Backup).To(Equal("s3://backups/vault/2027/2 b.snap"))
 	g.Expect(reasons(newest)).To(ContainSubstring("truncated after 10 bytes"))

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -25,9 +24,8 @@ var ErrNeedsCluster = errors.New("this Vault is auto-unsealed, and kind cannot r
 
 // Options configure a drill.
 type Options struct {
-	// Backup is a file, a directory, a gs:// or s3:// prefix, or - for Stdin. Empty means the hardened stack's snapshots.
+	// Backup is a file, a gs:// or s3:// prefix, or - for standard input. Empty means the hardened stack's snapshots.
 	Backup string
-	Stdin  io.Reader
 	// Disposable means that the Vault is on the kind cluster, where a stack without backups supplies a new snapshot.
 	Disposable bool
 	// Rehearsal configures the copy. Its MaxAge defaults to backup.maxAge of the target file, and then to DefaultMaxAge.
@@ -41,6 +39,8 @@ type drill struct {
 	about   report.Target
 	// limits are what the drill does not check, in addition to the rehearsal's.
 	limits []string
+	// notes name the objects that were passed over.
+	notes []string
 }
 
 // InCluster restores the backup next to the running Vault, which it does not change. A step that fails is part of the
@@ -76,7 +76,7 @@ func FromManifests(ctx context.Context, opts Options, about report.Target, deplo
 		return d.report(ctx, nil, ErrNeedsCluster)
 	}
 	d.Rehearsal.Archive = archive
-	result := rehearse.Precheck(d.Rehearsal)
+	result := rehearse.Precheck(ctx, d.Rehearsal)
 	if result != nil {
 		return d.report(ctx, result, nil)
 	}
@@ -109,6 +109,7 @@ func (d *drill) report(ctx context.Context, result *rehearse.Result, err error) 
 	if result == nil && ctx.Err() != nil {
 		r.Interrupted = context.Cause(ctx).Error()
 	}
+	r.Remarks = append(d.notes, r.Remarks...)
 	r.RunID, r.Profile, r.Target = rehearse.DrillRunID(d.started), rehearse.DrillProfile, d.about
 	r.Started, r.Ended, r.Drill.FromManifests = d.started, time.Now(), d.Rehearsal.InSandbox
 	report.Judge(r, nil)
@@ -117,10 +118,12 @@ func (d *drill) report(ctx context.Context, result *rehearse.Result, err error) 
 
 // Err returns nil if a drill has passed, and otherwise its last line.
 func Err(r *report.Report) error {
-	switch r.Verdict {
-	case report.Certified:
+	switch {
+	case r.Verdict == report.Certified:
 		return nil
-	case report.NotCertified:
+	case r.Drill.KeysRejected:
+		return errors.New("the keys do not unseal the backup: see what failed")
+	case r.Verdict == report.NotCertified:
 		return errors.New("the backup has failed the drill: see what failed")
 	}
 	return errors.New("cannot determine whether Vault can be recovered from the backup: see the reason")

@@ -3,7 +3,9 @@ package drill
 import (
 	"context"
 	"errors"
-	"io"
+	"fmt"
+	"math"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +23,11 @@ import (
 var must = testutil.Must
 
 // withoutCluster runs a drill that must end before it needs a cluster.
-func withoutCluster(ctx context.Context, t *testing.T, backup string, stdin io.Reader) *report.Report {
-	opts := Options{Backup: backup, Stdin: stdin, Rehearsal: rehearse.Options{Timeout: time.Minute}}
+func withoutCluster(ctx context.Context, t *testing.T, backup string, keys ...[]byte) *report.Report {
+	opts := Options{Backup: backup, Rehearsal: rehearse.Options{Timeout: time.Minute, Keys: keys}}
+	if backup == soundFile {
+		opts.Rehearsal.MaxAge = math.MaxInt64 // it ages
+	}
 	return FromManifests(ctx, opts, report.Target{Context: "kind-test", Namespace: "team"}, func(func(*target.Target)) error {
 		t.Error("the manifests were deployed")
 		return errors.ErrUnsupported
@@ -31,11 +36,11 @@ func withoutCluster(ctx context.Context, t *testing.T, backup string, stdin io.R
 
 func TestTheStoredReportIdentifiesTheDrill(t *testing.T) {
 	g, artifacts := NewWithT(t), t.TempDir()
-	must(t, report.WriteUpgrade(artifacts, withoutCluster(t.Context(), t, Stdin, strings.NewReader("")), ""))
+	must(t, report.WriteUpgrade(artifacts, withoutCluster(t.Context(), t, os.DevNull), ""))
 	g.Expect(artifacts + "/" + report.LatestUpgrade).NotTo(BeAnExistingFile())
 	r, err := report.Load(artifacts + "/" + report.LatestDrill)
 	must(t, err)
-	g.Expect(r.Drill).To(Equal(&report.Drill{Backup: "standard input", MaxAgeMS: 48 * 3600e3, FromManifests: true}))
+	g.Expect(r.Drill).To(Equal(&report.Drill{Backup: os.DevNull, MaxAgeMS: 48 * 3600e3, FromManifests: true}))
 	g.Expect(r.Profile).To(Equal("restore drill"))
 	g.Expect(r.Verdict).To(Equal(report.NotCertified))
 	g.Expect(r.Started).To(BeTemporally("~", time.Now(), time.Hour))
@@ -46,11 +51,13 @@ func TestTheStoredReportIdentifiesTheDrill(t *testing.T) {
 }
 
 func TestAnInterruptEndsTheWaitForAPipe(t *testing.T) {
-	blocked, in := io.Pipe()
+	blocked, in, err := os.Pipe()
+	must(t, err)
+	defer blocked.Close()
 	defer in.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	r := withoutCluster(ctx, t, Stdin, blocked)
+	r := withoutCluster(ctx, t, fmt.Sprint("/dev/fd/", blocked.Fd()))
 	g := NewWithT(t)
 	g.Expect(r.Upgrade.Answer).To(Equal("cannot tell"))
 	g.Expect(r.Interrupted).NotTo(BeEmpty())
@@ -66,7 +73,7 @@ func TestOnlyTheStackNeedsNoArgument(t *testing.T) {
 		archive, err := fromStack("vault")
 		must(t, err)
 		defer archive.Close()
-		return rehearse.Precheck(rehearse.Options{Archive: archive})
+		return rehearse.Precheck(t.Context(), rehearse.Options{Archive: archive})
 	}
 	_, err := fromStack("other")
 	g.Expect(err).To(MatchError(ContainSubstring("pass a snapshot file")))

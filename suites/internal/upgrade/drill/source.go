@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
@@ -20,23 +20,16 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
 
-// Stdin is the name of standard input as a backup.
-const Stdin = "-"
-
 // CheckBackup validates [Options.Backup] without contacting a server.
 func CheckBackup(backup string) error {
 	switch {
-	case backup == "" || backup == Stdin:
+	case backup == "":
 		return nil
 	case strings.Contains(backup, "://"):
 		_, err := parseBucket(backup)
 		return err
 	}
-	info, err := os.Stat(backup)
-	if err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a directory: pass one snapshot in it", backup)
-	}
-	return err
+	return snapshotfile.CheckPath(backup)
 }
 
 // fetch reads the backup to its end. t may be nil if the backup is specified.
@@ -47,33 +40,10 @@ func (d *drill) fetch(ctx context.Context, t *target.Target) (*rehearse.Archive,
 	switch {
 	case d.Backup == "":
 		return d.fromStack(ctx, t)
-	case d.Backup == Stdin:
-		return receive(ctx, "standard input", func() (io.ReadCloser, error) { return io.NopCloser(d.Stdin), nil })
 	case strings.Contains(d.Backup, "://"):
-		return fromBucket(ctx, d.Backup)
-	case rehearse.CheckSnapshotFile(d.Backup) == nil:
-		return rehearse.OpenArchive(d.Backup)
+		return d.fromBucket(ctx, d.Backup)
 	}
-	return receive(ctx, d.Backup, func() (io.ReadCloser, error) { return os.Open(d.Backup) }) // a pipe
-}
-
-// receive returns when ctx ends, even if a pipe blocks.
-func receive(ctx context.Context, name string, open func() (io.ReadCloser, error)) (*rehearse.Archive, error) {
-	out, in := io.Pipe()
-	defer out.Close()
-	defer context.AfterFunc(ctx, func() { in.CloseWithError(context.Cause(ctx)) })()
-	go func() {
-		source, err := open()
-		if err == nil {
-			_, err = io.Copy(in, source)
-			_ = source.Close()
-		}
-		in.CloseWithError(err)
-	}()
-	return rehearse.ReceiveArchive(name, func(w io.Writer) error {
-		_, err := io.Copy(w, out)
-		return err
-	})
+	return rehearse.OpenArchive(ctx, d.Backup)
 }
 
 // fromStack reads the newest snapshot that the hardened stack has stored.
@@ -89,17 +59,18 @@ func (d *drill) fromStack(ctx context.Context, t *target.Target) (*rehearse.Arch
 	case onVolume:
 		return fromVolume(ctx, t, directory)
 	case location != "":
-		return fromBucket(ctx, strings.TrimSuffix(location, "/")+"/vault-")
+		return d.fromBucket(ctx, strings.TrimSuffix(location, "/")+"/vault-")
 	case !d.Disposable:
 		return rehearse.MissingArchive("a backup of this stack", errors.New("none exists: set snapshots in the stack's settings")), nil
 	}
 	d.limits = append(d.limits, "a stored backup: the stack on kind stores none")
-	return rehearse.ReceiveArchive("a new snapshot", func(w io.Writer) error {
+	file, err := snapshotfile.Receive(ctx, func(w io.Writer) error {
 		return t.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
 			root.SetClientTimeout(0) // a large snapshot is slow; ctx limits it
 			return root.Sys().RaftSnapshotWithContext(ctx, w)
 		})
 	})
+	return rehearse.NewArchive("a new snapshot", file, err)
 }
 
 // fromVolume reads through Vault's container, because the sidecar's image has no shell.
@@ -123,8 +94,7 @@ func fromVolume(ctx context.Context, t *target.Target, directory string) (*rehea
 	if len(names) == 0 {
 		return rehearse.MissingArchive("file://"+directory, errNoBackup), nil
 	}
-	file := path.Join(directory, slices.Max(names)) // the names sort by time
-	return rehearse.ReceiveArchive("file://"+file, func(w io.Writer) error {
-		return t.Exec(ctx, active.Pod.Name, nil, w, "cat", file)
-	})
+	newest := path.Join(directory, slices.Max(names)) // the names sort by time
+	file, err := snapshotfile.Receive(ctx, func(w io.Writer) error { return t.Exec(ctx, active.Pod.Name, nil, w, "cat", newest) })
+	return rehearse.NewArchive("file://"+newest, file, err)
 }

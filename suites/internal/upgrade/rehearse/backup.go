@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -24,6 +23,8 @@ type Backup struct {
 	AgeSeconds float64 `json:"ageSeconds"`
 	// MaxAgeSeconds is the age above which a drill fails; zero for any age.
 	MaxAgeSeconds float64 `json:"maxAgeSeconds,omitempty"`
+	// KeysRejected means that the snapshot is intact, but the keys do not unseal it.
+	KeysRejected bool `json:"keysRejected,omitempty"`
 }
 
 func (b *Backup) outdated() bool {
@@ -32,22 +33,6 @@ func (b *Backup) outdated() bool {
 
 // errNoAccess means that a backup was restored, but its contents could not be read.
 var errNoAccess = errors.New("the snapshot was restored and unsealed, but its contents were not verified")
-
-// CheckSnapshotFile returns an error unless path is a regular file that can be opened.
-func CheckSnapshotFile(path string) error {
-	info, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
-	if !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is not a regular file: the snapshot is read more than once", path)
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return file.Close()
-}
 
 // allowRootGeneration is the setting with which Vault 2.0 and later generate a root token from the unseal keys
 // alone. Earlier versions always do, and ignore it.

@@ -28,7 +28,7 @@ func saveBackup(t testing.TB, root *api.Client) (path string, content []byte) {
 
 func openBackup(t testing.TB, path string) *Archive {
 	t.Helper()
-	a, err := OpenArchive(path)
+	a, err := OpenArchive(t.Context(), path)
 	must(t, err)
 	t.Cleanup(a.Close)
 	return a
@@ -51,7 +51,9 @@ func TestABackupIsRestoredWithOnlyTheUnsealKeys(t *testing.T) {
 	path, _ := saveBackup(t, root)
 	must(t, root.Sys().PutPolicy("later", `path "a" { capabilities = ["read"] }`))
 	must(t, os.Chtimes(path, time.Unix(0, 0), time.Unix(0, 0)))
-	p := openBackup(t, path).past()
+	archive := openBackup(t, path)
+	must(t, archive.openWith(t.Context(), o))
+	p := archive.past()
 	r := &rehearsal{original: o, past: p, result: &Result{}}
 	if age := time.Since(p.at); age.Abs() > time.Hour {
 		t.Errorf("the snapshot is dated %s, want the time at which it was taken", p.at)

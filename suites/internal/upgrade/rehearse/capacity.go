@@ -43,7 +43,7 @@ func (r *rehearsal) dataSize(ctx context.Context, t *target.Target) int64 {
 		slog.Warn("cannot measure Vault's data to limit the copies' volumes", "assumed", bounded.Size(size), "reason", err.Error())
 	}
 	if r.backup != nil {
-		return max(size, r.backup.snapshot.size)
+		return max(size, r.backup.snapshot.Size())
 	}
 	return size
 }

@@ -4,15 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 	"time"
 
-	"github.com/hashicorp/vault/api"
-
+	"github.com/vaultproof/vaultproof/bootstrap/migration"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -27,25 +23,11 @@ func DrillRunID(started time.Time) string {
 // errUnusable means that a copy must not or cannot use a backup, which may still be a good one.
 var errUnusable = errors.New("the backup was not used")
 
-// checkCopyCanAudit returns errUnusable if a copy would log plaintext, or could not log at all.
-func checkCopyCanAudit(devices map[string]*api.Audit) error {
-	for _, path := range slices.Sorted(maps.Keys(devices)) {
-		if vaultclient.LogsRaw(devices[path].Options) {
-			return fmt.Errorf("%w, because the copy would write keys and secrets to its node's disk: "+
-				"enable the audit device %s without log_raw, and take a new backup", errUnusable, path)
-		}
-	}
-	if err := checkAuditDevices(devices); err != nil {
-		return fmt.Errorf("%w: %w, and take a new backup", errUnusable, err)
-	}
-	return nil
-}
-
 // Precheck returns the result of a drill with a Shamir seal, if its archive and its keys decide it without a cluster.
 // Otherwise it returns nil.
-func Precheck(opts Options) *Result {
+func Precheck(ctx context.Context, opts Options) *Result {
 	r := newResult("", opts)
-	if r.rejects(opts.Archive.openWith(&original{unseal: opts.Keys})) {
+	if r.rejects(opts.Archive.openWith(ctx, &original{unseal: opts.Keys})) {
 		return r.finish()
 	}
 	return nil
@@ -53,9 +35,12 @@ func Precheck(opts Options) *Result {
 
 // rejects records the error of [Archive.openWith], and reports whether there is one.
 func (r *Result) rejects(err error) bool {
-	if errors.Is(err, errUnusable) {
+	switch {
+	case errors.Is(err, errUnusable):
 		r.Back.Untried = err.Error()
-	} else if err != nil {
+	case errors.Is(err, migration.ErrKeys):
+		r.Back.Refused, r.Backup.KeysRejected = []Hit{{Where: "the keys file", What: err.Error()}}, true
+	case err != nil:
 		r.Back.Refused = []Hit{{Where: "the snapshot", What: err.Error()}}
 	}
 	return err != nil
@@ -63,17 +48,7 @@ func (r *Result) rejects(err error) bool {
 
 // useBackup reads the contents of a restored backup, and sends it the probes.
 func (r *rehearsal) useBackup(ctx context.Context, vault *raftCopy, trial *Trial) error {
-	// With auto-unseal, only the copy can decrypt the list of audit devices.
-	err := vault.withClient(vault.names[0], r.past.token, func(client *api.Client) error {
-		devices, err := client.Sys().ListAuditWithContext(ctx)
-		if err != nil {
-			return fmt.Errorf("%w: %s", errNoAccess, upgrade.Why(err))
-		}
-		return checkCopyCanAudit(devices)
-	})
-	if err == nil {
-		err = r.compareData(ctx, vault, trial)
-	}
+	err := r.compareData(ctx, vault, trial)
 	if err == nil {
 		err = r.recordBehavior(ctx, vault)
 	}
@@ -120,6 +95,6 @@ func (r *Result) drillFigures() *report.Drill {
 	return &report.Drill{
 		Backup: r.Backup.File, Bytes: r.SnapshotBytes, Taken: r.Backup.Taken,
 		AgeMS: r.Backup.AgeSeconds * 1000, MaxAgeMS: r.Backup.MaxAgeSeconds * 1000, RecoveryMS: r.Back.Open * 1000,
-		Contents: contents, Probes: r.requestCounts(),
+		Contents: contents, Probes: r.requestCounts(), KeysRejected: r.Backup.KeysRejected,
 	}
 }

@@ -2,12 +2,10 @@ package rehearse
 
 import (
 	"bytes"
-	"compress/gzip"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -21,6 +19,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
@@ -28,10 +27,8 @@ import (
 
 func received(t testing.TB, content io.Reader) *Archive {
 	t.Helper()
-	a, err := ReceiveArchive("standard input", func(w io.Writer) error {
-		_, err := io.Copy(w, content)
-		return err
-	})
+	file, err := snapshotfile.Stream(t.Context(), func() (io.ReadCloser, error) { return io.NopCloser(content), nil })
+	a, err := NewArchive("standard input", file, err)
 	must(t, err)
 	t.Cleanup(a.Close)
 	return a
@@ -39,9 +36,9 @@ func received(t testing.TB, content io.Reader) *Archive {
 
 // drillOn is a drill in a copy that runs as local processes.
 func drillOn(t testing.TB, c *raftCopy, o *original, a *Archive) (*Result, error) {
+	must(t, a.openWith(t.Context(), o))
 	r := &rehearsal{original: o, past: a.past(), result: newResult("", Options{Archive: a, MaxAge: time.Hour})}
 	r.backup = r.past
-	must(t, a.openWith(o))
 	err := r.exercise(t.Context(), c, &r.result.Back, 0, forRollback)
 	return r.result.finish(), err
 }
@@ -90,40 +87,36 @@ func TestDrill(t *testing.T) {
 		"it is empty":                {nil, o.unseal},
 		"it is truncated after 1000": {content[:1000], o.unseal},
 		"it is truncated after":      {content[:len(content)-1], o.unseal},
-		"not a gzip file":            {[]byte("<Error>AccessDenied</Error>"), o.unseal},
+		"an error response":          {[]byte("<Error>AccessDenied</Error>"), o.unseal},
 		"the keys do not unseal":     {content, [][]byte{otherKey}},
 		"requires 1 unseal key":      {content, nil},
 	} {
 		t.Run(cause, func(t *testing.T) {
 			g := NewWithT(t)
-			result := Precheck(Options{Archive: received(t, bytes.NewReader(c.content)), Keys: c.keys})
+			result := Precheck(t.Context(), Options{Archive: received(t, bytes.NewReader(c.content)), Keys: c.keys})
 			g.Expect(result).NotTo(BeNil())
 			g.Expect(result.Answer).To(Equal(upgrade.No))
 			g.Expect(result.Back.Refused).To(ConsistOf(HaveField("What", ContainSubstring(cause))))
 		})
 	}
 
+	t.Run("the gate has the keys of several rekeys", func(t *testing.T) {
+		several := *o
+		several.unseal = [][]byte{otherKey, key}
+		p, err := several.takeSnapshot(t.Context(), time.Minute)
+		must(t, err)
+		defer p.snapshot.Close()
+		NewWithT(t).Expect(several.unseal[0]).To(Equal(key))
+	})
+
 	t.Run("another seal", func(t *testing.T) {
-		err := received(t, bytes.NewReader(content)).openWith(&original{seal: &sealAccess{}})
+		err := received(t, bytes.NewReader(content)).openWith(t.Context(), &original{seal: &sealAccess{}})
 		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("belongs to another Vault")))
 	})
 
 	t.Run("a newer version", func(t *testing.T) {
-		err := received(t, bytes.NewReader(content)).openWith(&original{version: "1.12.0", unseal: o.unseal})
+		err := received(t, bytes.NewReader(content)).openWith(t.Context(), &original{version: "1.12.0", unseal: o.unseal})
 		NewWithT(t).Expect(err).To(And(MatchError(errUnusable), MatchError(ContainSubstring("drill with that version"))))
-	})
-
-	t.Run("compressed again", func(t *testing.T) {
-		_, err := ReceiveArchive("a.snap.gz", func(w io.Writer) error {
-			packed := gzip.NewWriter(w)
-			_, err := packed.Write(content)
-			return errors.Join(err, packed.Close())
-		})
-		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("unpack it")))
-	})
-
-	t.Run("only a remote audit device", func(t *testing.T) {
-		NewWithT(t).Expect(checkCopyCanAudit(map[string]*api.Audit{"siem/": {Type: "socket"}})).To(MatchError(errUnusable))
 	})
 
 	t.Run("an audit device that logs plaintext", func(t *testing.T) {
@@ -131,9 +124,10 @@ func TestDrill(t *testing.T) {
 		device := &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": "discard", "log_raw": "true"}}
 		must(t, root.Sys().EnableAuditWithOptions("raw", device))
 		path, _ := saveBackup(t, root)
-		result := Precheck(Options{Archive: openBackup(t, path), Keys: o.unseal})
+		result := Precheck(t.Context(), Options{Archive: openBackup(t, path), Keys: o.unseal})
 		g.Expect(result.Answer).To(Equal(upgrade.Unsure))
 		g.Expect(result.Back.Untried).To(ContainSubstring("raw/ without log_raw"))
+		g.Expect(o.withRoot(t.Context(), verifyToken)).To(MatchError(ContainSubstring("raw/ without log_raw")), "the gate")
 	})
 }
 
@@ -159,18 +153,6 @@ func TestADrillWithoutARootTokenIsInconclusive(t *testing.T) {
 		g.Expect(r.finish().Answer).To(Equal(want))
 		g.Expect(r.Report(report.Target{}).Verdict).To(Equal(want.Verdict()))
 	}
-}
-
-func TestAReceivedArchiveIsEncryptedOnDisk(t *testing.T) {
-	g, text := NewWithT(t), strings.Repeat("0123456789", 10)
-	data := received(t, strings.NewReader(text)).data
-	part := make([]byte, 30)
-	for offset := range len(text) - len(part) {
-		g.Expect(data.ReadAt(part, int64(offset))).To(Equal(len(part)))
-		g.Expect(string(part)).To(Equal(text[offset:][:len(part)]))
-	}
-	g.Expect(data.file.ReadAt(part, 0)).To(Equal(len(part)))
-	g.Expect(string(part)).NotTo(ContainSubstring("0123456789"))
 }
 
 var backupMiB = flag.Int("backup-mib", 10, "size of the smaller backup in BenchmarkDrill")

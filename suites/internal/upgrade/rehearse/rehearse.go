@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ type Options struct {
 	// To is the new version, such as 2.0.4, or an image. If it is empty, the rehearsal is a restore drill, which
 	// requires Snapshot or Archive.
 	To string
-	// Snapshot is a file to restore instead of a new snapshot; empty for a new one.
+	// Snapshot is a file, a pipe or - to restore instead of a new snapshot; empty for a new one.
 	Snapshot string
 	// Archive replaces Snapshot. The caller closes it.
 	Archive *Archive
@@ -93,7 +94,7 @@ const (
 // snapshot of the Vault but does not change it. It returns ErrCluster if the cluster fails.
 func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Result, err error) {
 	if opts.Snapshot != "" {
-		opts.Archive, err = OpenArchive(opts.Snapshot)
+		opts.Archive, err = OpenArchive(ctx, opts.Snapshot)
 		if err != nil {
 			return nil, err
 		}
@@ -135,12 +136,12 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 	}
 	defer r.closeSnapshot()
 	if a := opts.Archive; a != nil {
-		if r.result.Drill && r.result.rejects(a.openWith(o)) {
+		if r.result.rejects(a.openWith(ctx, o)) {
 			r.result.Back.Image = present
+			if !r.result.Drill {
+				r.result.New = Trial{Image: image, Untried: snapshotUnverified}
+			}
 			return r.result.finish(), nil
-		}
-		if a.defect != nil {
-			return nil, fmt.Errorf("reading %s: %w", a.name, a.defect)
 		}
 		r.backup = a.past()
 		if opts.InSandbox {
@@ -212,16 +213,18 @@ func images(template, running corev1.PodSpec, container string, opts Options) (p
 	return present, kube.InRegistry(opts.Registry, next), err
 }
 
+const snapshotUnverified = "skipped because the snapshot was not verified on the current version"
+
 // tryVersions tests a copy on each version. The current version comes first, because the new one has to decrypt and
 // verify its output. With a backup, that copy is the drill, and the reference for the new version.
 func (r *rehearsal) tryVersions(ctx context.Context, present, next string) (err error) {
-	r.result.Back, err = r.try(ctx, forRollback, present)
+	r.result.Back, err = r.tryCurrentVersion(ctx, present)
 	if err != nil || r.result.Drill {
 		return err
 	}
 	switch why := r.result.Back.Untried; {
 	case r.backup != nil && (r.backup.has == nil || why != ""):
-		r.result.New = Trial{Image: next, Untried: "skipped because the snapshot was not verified on the current version"}
+		r.result.New = Trial{Image: next, Untried: snapshotUnverified}
 	case why != "":
 		r.result.New = Trial{Image: next, Untried: "skipped because the copy on the current version was not tested: " + why}
 	default:
@@ -233,8 +236,9 @@ func (r *rehearsal) tryVersions(ctx context.Context, present, next string) (err 
 	return err
 }
 
+// closeSnapshot discards a snapshot that the rehearsal has created.
 func (r *rehearsal) closeSnapshot() {
-	if r.past != nil && r.backup == nil {
+	if r.past != nil && (r.backup == nil || r.past.withoutAudit) {
 		_ = r.past.snapshot.Close()
 	}
 }
@@ -250,6 +254,9 @@ func (r *rehearsal) try(ctx context.Context, p purpose, image string) (Trial, er
 
 func (r *rehearsal) tryCopy(ctx context.Context, p purpose, image string) (Trial, error) {
 	trial, job := Trial{Image: image}, string(p)
+	if r.past != nil && r.past.withoutAudit {
+		job += "-unaudited" // the objects of the first copy keep their names
+	}
 	slog.Info("starting a copy", "image", image)
 	begin := time.Now()
 	c, err := r.newCopies(ctx, r.original, job, image)
@@ -265,6 +272,9 @@ func (r *rehearsal) tryCopy(ctx context.Context, p purpose, image string) (Trial
 	if errors.Is(err, errForeignPolicy) { // delete the copy without delay
 		trial.Untried = err.Error()
 		return trial, r.deleteJob(ctx, job)
+	}
+	if errors.Is(err, errAuditUnknown) {
+		return trial, cmp.Or(r.deleteJob(ctx, job), err)
 	}
 	if err != nil || len(trial.Refused) > 0 {
 		if taken := c.taken(ctx); taken != nil {
@@ -322,7 +332,7 @@ func (r *rehearsal) fill(ctx context.Context, c *copies, vault *raftCopy, trial 
 		return err
 	}
 	for _, resource := range []nodeResource{nodeMemory, nodeDisk} {
-		if err := resource.check(ctx, c.pods, r.past.snapshot.size, c.output); err != nil {
+		if err := resource.check(ctx, c.pods, r.past.snapshot.Size(), c.output); err != nil {
 			return err
 		}
 	}
@@ -340,7 +350,7 @@ func requireSameVersion(present string, t *Trial) error {
 
 // exercise restores the snapshot into an isolated copy and tests it. started is how long its pods took to start.
 func (r *rehearsal) exercise(ctx context.Context, vault *raftCopy, trial *Trial, started time.Duration, p purpose) error {
-	slog.Info("restoring the snapshot", "version", trial.Version, "bytes", r.past.snapshot.size)
+	slog.Info("restoring the snapshot", "version", trial.Version, "bytes", r.past.snapshot.Size())
 	begin := time.Now()
 	open, err := vault.restore(ctx, r.original, r.past)
 	if open > 0 {
@@ -421,7 +431,7 @@ func (r *rehearsal) takeSnapshot(ctx context.Context) (err error) {
 		return nil
 	}
 	if r.backup != nil {
-		r.past, r.result.SnapshotBytes = r.backup, r.backup.snapshot.size
+		r.past, r.result.SnapshotBytes = r.backup, r.backup.snapshot.Size()
 		return nil
 	}
 	slog.Info("taking a snapshot of the running Vault")
@@ -429,7 +439,7 @@ func (r *rehearsal) takeSnapshot(ctx context.Context) (err error) {
 	if r.past, err = r.original.takeSnapshot(ctx, time.Until(r.until)); err != nil {
 		return err
 	}
-	r.result.SnapshotBytes, r.result.SnapshotSeconds = r.past.snapshot.size, time.Since(begin).Seconds()
+	r.result.SnapshotBytes, r.result.SnapshotSeconds = r.past.snapshot.Size(), time.Since(begin).Seconds()
 	r.result.count(r.past.has)
 	return nil
 }

@@ -31,7 +31,11 @@ var (
 	}
 	restoreFails = report.Advice{
 		Problem: "Vault cannot be recovered from the backup",
-		Fix:     "correct the cause, and repeat the drill with a new backup or the matching keys",
+		Fix:     "correct the cause, and repeat the drill with a new backup",
+	}
+	keysFail = report.Advice{
+		Problem: "the keys do not unseal the backup",
+		Fix:     "keep the backup, and pass the unseal keys that Vault had when it took that backup",
 	}
 )
 
@@ -68,6 +72,9 @@ func (r *Result) AddTo(all *report.Report) {
 
 // checksOf returns the checks of one copy, with a cause for each finding so that each is accepted separately.
 func (r *Result) checksOf(trial Trial, c report.Check, advice *report.Advice) []report.Check {
+	if r.Backup != nil && r.Backup.KeysRejected {
+		advice = &keysFail
+	}
 	for _, hit := range trial.Refused {
 		c.Advice = advice
 		id, isProbe := trial.KnownChanges[hit.Where]

@@ -86,7 +86,7 @@ func (c *raftCopy) withClient(pod, token string, do func(*api.Client) error) err
 // clients would have waited until Vault was active again.
 func (c *raftCopy) restore(ctx context.Context, o *original, p *past) (open time.Duration, err error) {
 	begin := time.Now()
-	c.size = p.snapshot.size
+	c.size = p.snapshot.Size()
 	for _, pod := range c.names {
 		if err := c.awaitAnswer(ctx, pod); err != nil {
 			return 0, err
@@ -107,7 +107,11 @@ func (c *raftCopy) restore(ctx context.Context, o *original, p *past) (open time
 		if o.clusterID != "" && clusterID != o.clusterID {
 			return open, &refusal{"the snapshot", fmt.Sprintf("it belongs to the Vault with cluster ID %s, but this Vault has %s", clusterID, o.clusterID)}
 		}
-		if p.token, err = c.logIn(ctx, o); err != nil {
+		if p.auditUnknown {
+			return open, errAuditUnknown
+		}
+		p.token, err = c.logIn(ctx, o)
+		if err != nil {
 			return open, err
 		}
 	}
@@ -235,7 +239,7 @@ func (c *raftCopy) load(ctx context.Context, o *original, p *past) error {
 		c.received = true
 		client.SetClientTimeout(0) // a large snapshot is slow; ctx limits it
 		//lint:ignore ownership the client has the root token of the empty copy that was initialized above
-		if err := client.Sys().RaftSnapshotRestoreWithContext(ctx, p.snapshot.reader(), true); err != nil {
+		if err := client.Sys().RaftSnapshotRestoreWithContext(ctx, p.snapshot.Reader(ctx), true); err != nil {
 			return c.failed(ctx, first, err, refusal{"the snapshot", "Vault rejected it: " + upgrade.Why(err)})
 		}
 		sealed := false

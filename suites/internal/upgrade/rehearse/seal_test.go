@@ -1,10 +1,13 @@
 package rehearse
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -87,7 +90,11 @@ func TestACopyIsAutoUnsealed(t *testing.T) {
 	}
 	s := sealWith("unseal")
 	o, root := startOriginal(t, launch{binary: *oldVault, seal: s})
+	rawLog := filepath.Join(t.TempDir(), "raw.log") // the copies run on the same machine
+	raw := &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": rawLog, "log_raw": "true"}}
+	must(t, root.Sys().EnableAuditWithOptions("raw", raw))
 	path, _ := saveBackup(t, root)
+	must(t, root.Sys().DisableAudit("raw"))
 	emptyCopy := func(t *testing.T, s *seal) *raftCopy {
 		// Autopilot can deadlock a Vault that loads a snapshot, and these restores end before they wait for voters.
 		env := []string{"VAULT_RAFT_AUTOPILOT_DISABLE=true"}
@@ -99,6 +106,10 @@ func TestACopyIsAutoUnsealed(t *testing.T) {
 	t.Run("access to a backup", func(t *testing.T) {
 		later, err := root.Auth().Token().CreateOrphan(&api.TokenCreateRequest{})
 		must(t, err)
+		if _, err := emptyCopy(t, s).restore(t.Context(), o, p); !errors.Is(err, errAuditUnknown) {
+			t.Fatalf("with the backup's audit devices: got %v, want %v", err, errAuditUnknown)
+		}
+		must(t, p.removeAuditDevices(t.Context()))
 		c := emptyCopy(t, s)
 		if _, err := c.restore(t.Context(), &original{seal: o.seal, shares: 1, threshold: 1, clusterID: o.clusterID, token: []byte(later.Auth.ClientToken)}, p); !errors.Is(err, errNoAccess) {
 			t.Errorf("with a token that is newer than the snapshot: got %v, want %v", err, errNoAccess)
@@ -107,6 +118,11 @@ func TestACopyIsAutoUnsealed(t *testing.T) {
 			if token, err := c.logIn(t.Context(), with); err != nil || token == "" {
 				t.Errorf("with %s: %v", name, err)
 			}
+		}
+		logged, err := os.ReadFile(rawLog)
+		must(t, err)
+		if bytes.Contains(logged, o.unseal[0]) || bytes.Contains(logged, []byte("generate-root")) {
+			t.Error("a copy has logged the recovery key")
 		}
 	})
 	t.Run("another key", func(t *testing.T) {

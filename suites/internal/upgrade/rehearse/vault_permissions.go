@@ -28,6 +28,7 @@ var (
 		{"auth/token/lookup-self", []string{"read"}},
 		{"sys/mounts", []string{"read"}},
 		{"sys/auth", []string{"read"}},
+		{"sys/audit", []string{"read", "sudo"}},
 		{"sys/policies/acl/", []string{"list"}},
 		{"sys/policies/acl/default", []string{"read"}},
 		{"identity/entity/id/", []string{"list"}},
@@ -94,7 +95,7 @@ func verifyToken(ctx context.Context, admin *api.Client) error {
 		}
 		devices, err := client.Sys().ListAuditWithContext(ctx)
 		if err != nil {
-			return nil // the copies reveal a problem with them
+			return fmt.Errorf("listing the audit devices, which a copy keeps: %w", err)
 		}
 		return checkAuditDevices(devices)
 	})
