@@ -31,10 +31,15 @@ type ClusterSelection struct {
 // kind cluster. Every guard that protects the user's cluster must use this predicate.
 func (s ClusterSelection) IsUserCluster() bool { return s.Kubeconfig != "" || s.Context != "" }
 
-// IsAmbiguous reports whether only the current context chooses among several in the kubeconfig.
-func (s ClusterSelection) IsAmbiguous() bool {
+// RequireContext returns an error if only the current context chooses among several. Everything that changes a cluster
+// calls it first, because any other terminal can switch the current context to a production cluster.
+func (s ClusterSelection) RequireContext() error {
 	config, _ := s.Loader().RawConfig() // connecting to the cluster reports the error
-	return s.Context == "" && len(config.Contexts) > 1
+	if s.Context != "" || len(config.Contexts) < 2 {
+		return nil
+	}
+	return fmt.Errorf("kubeconfig %s has several contexts, and the current one may not be the cluster that you mean "+
+		"to change: add --context (Options.Context in Go) with one of %q", s, slices.Sorted(maps.Keys(config.Contexts)))
 }
 
 // ContextName returns the name of the selected context, or "" if the kubeconfig selects none.

@@ -119,7 +119,7 @@ func (o Options) validateCluster() error {
 	case slices.ContainsFunc(o.SealAddresses, func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() }):
 		return fmt.Errorf("invalid Options.SealAddresses %v: each must be a routable IP address", o.SealAddresses)
 	}
-	return nil
+	return target.ClusterSelection{Kubeconfig: o.Kubeconfig, Context: o.Context}.RequireContext()
 }
 
 func (o Options) run(ctx context.Context, out io.Writer, deadline func() (time.Time, bool)) (Answer, error) {

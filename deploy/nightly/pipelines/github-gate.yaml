@@ -2,7 +2,8 @@
 # branch. For a new version, it checks and rehearses the upgrade of your staging Vault, which keeps running.
 # suites/UPGRADE.md has the setup. It requires a runner that can reach the API server, and:
 #   vault/manifests.yaml            the rendered manifests, committed; see VP_MANIFESTS below
-#   secret KUBECONFIG_FILE          a kubeconfig with the roles in deploy/access/{base,upgrade-check,upgrade-rehearse}.yaml
+#   secret KUBECONFIG_FILE          a kubeconfig with one context, and the roles in
+#                                   deploy/access/{base,upgrade-check,upgrade-rehearse}.yaml
 #   variable VAULTPROOF_VAULT_ROLE  a role of Vault's JWT auth method for this job; VAULTPROOF_VAULT_AUTH is
 #                                   its mount (default jwt)
 #   secret VAULT_UNSEAL_KEYS        the unseal keys or recovery keys for the copies, separated by commas

@@ -1,6 +1,6 @@
 # Copy to .github/workflows/vaultproof-failover.yaml. Tests the failover of your own Vault every night.
 # The faults cause downtime for its clients. It requires a runner that can reach the API server, and:
-#   secret KUBECONFIG_FILE   a kubeconfig with the roles in deploy/access/{base,load,failover}.yaml
+#   secret KUBECONFIG_FILE   a kubeconfig with one context, and the roles in deploy/access/{base,load,failover}.yaml
 #   variable VAULTPROOF_VAULT_AUTH  the mount of the role below: vaultproof-jwt (default jwt)
 #   secret WEBHOOK           optional: the URL that receives the result, such as a Slack incoming webhook
 #   variable PROBER_IMAGE    a prober image, only if Vault's image has no shell

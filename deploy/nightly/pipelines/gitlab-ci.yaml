@@ -7,7 +7,8 @@
 # gate compares a merge request that changes vault/ with its base. For a new version, it checks and rehearses the
 # upgrade of your staging Vault, which keeps running. suites/UPGRADE.md has the setup. It requires:
 # - vault/manifests.yaml: the rendered manifests, committed; see VP_MANIFESTS below.
-# - VAULT_KUBECONFIG (type File): a kubeconfig with the roles in deploy/access/{base,upgrade-check,upgrade-rehearse}.yaml.
+# - VAULT_KUBECONFIG (type File): a kubeconfig with one context, and the roles in
+#   deploy/access/{base,upgrade-check,upgrade-rehearse}.yaml.
 # - On GKE, where a service account's token lasts at most 48 hours, these instead of VAULT_KUBECONFIG: GKE_CLUSTER
 #   (projects/P/locations/L/clusters/C), and GOOGLE_APPLICATION_CREDENTIALS (type File) for an account with those roles
 #   and roles/container.clusterViewer. The job uses the DNS endpoint (dns_endpoint in deploy/terraform/gke).

@@ -1,6 +1,6 @@
 # Include this file in .gitlab-ci.yml, and add a schedule. It tests the failover of your own Vault, however it was
 # installed. The faults cause downtime for its clients. It requires a runner that can reach the API server, and:
-# - VAULT_KUBECONFIG (type File): a kubeconfig with the roles in deploy/access/{base,load,failover}.yaml.
+# - VAULT_KUBECONFIG (type File): a kubeconfig with one context, and the roles in deploy/access/{base,load,failover}.yaml.
 # - On GKE, where a service account's token lasts at most 48 hours, these instead of VAULT_KUBECONFIG: GKE_CLUSTER
 #   (projects/P/locations/L/clusters/C), and GOOGLE_APPLICATION_CREDENTIALS (type File) for an account with those roles
 #   and roles/container.clusterViewer. The job uses the DNS endpoint (dns_endpoint in deploy/terraform/gke).

@@ -130,6 +130,9 @@ func (c *Call) action(do func(context.Context) error) func(*cobra.Command, []str
 		if err := c.readFlags(cmd, args); err != nil {
 			return err
 		}
+		if err := c.requireContext(); err != nil {
+			return err
+		}
 		c.Env, err = c.newEnvironment()
 		if err != nil {
 			return err

@@ -8,12 +8,16 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // mockContext is mockCluster for --context without --kubeconfig. Its kubeconfig is second in $KUBECONFIG. dockerCalls is
@@ -207,4 +211,36 @@ func TestTokenOnTheCommandLineIsNotEchoed(t *testing.T) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
+}
+
+func TestSeveralContextsRequireOneToChangeACluster(t *testing.T) {
+	onlyReads := regexp.MustCompile(`^(setup|describe|audit)\b|--dry-run|--profile audit`)
+	for _, line := range append(contextCommands, "failover", "failover --yes", "deploy", "migrate", "remove --data --confirm vault",
+		"certify --profile audit", "upgrade run --to 2.0.4 --dry-run") {
+		t.Run(line, func(t *testing.T) {
+			g := NewWithT(t)
+			kubeconfig, requests := mockCluster(t)
+			_, _, err := execute(t, append(strings.Fields(line), "--kubeconfig", kubeconfig, "--artifacts", t.TempDir())...)
+			if onlyReads.MatchString(line) {
+				g.Expect(requests.Load()).NotTo(BeZero(), "%v", err)
+				return
+			}
+			g.Expect(err).To(MatchError(MatchRegexp(`several contexts.*add --context.*"staging"`)))
+			g.Expect(ExitCode(err)).To(Equal(exitUsage))
+			g.Expect(requests.Load()).To(BeZero())
+		})
+	}
+}
+
+func TestSeveralContextsInTheVariableStopARunOfTheLibrary(t *testing.T) {
+	requests, _ := mockContext(t)
+	g, opts := NewWithT(t), conformance.DefaultOptions()
+	opts.Profile, opts.Yes, opts.Artifacts, opts.Out = "failover", true, t.TempDir(), io.Discard
+	_, err := run.Command(t.Context(), opts, run.Clients{})
+	g.Expect(err).To(MatchError(ContainSubstring("several contexts")))
+	g.Expect(requests.Load()).To(BeZero())
+
+	writeFile(t, os.Getenv("HOME"), ".kube/config", "contexts: [{name: a}, {name: b}]\n")
+	t.Setenv("KUBECONFIG", "")
+	g.Expect(run.RequireContext(opts)).To(Succeed(), "a pod uses its service account")
 }

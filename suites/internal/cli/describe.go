@@ -32,10 +32,12 @@ type described struct {
 	inapplicable map[string][]string
 }
 
+const describeName = "describe"
+
 func (c *Call) describeCommand() *cobra.Command {
 	var write string
 	cmd := &cobra.Command{
-		Use:   "describe",
+		Use:   describeName,
 		Short: "Show the Vault that vaultproof finds, without changing anything",
 		Long: `Show the Vault that a run would test: its storage, seal and pods, what could not be discovered, and which
 checks do not apply to it. This command only reads, and takes a few seconds.`,

@@ -13,12 +13,12 @@ func TestFillIsRefused(t *testing.T) {
 	t.Setenv("KUBECONFIG", kubeconfig)
 	t.Setenv("PATH", t.TempDir()) // without Docker
 	for args, want := range map[string]string{
-		"--fill mounts=1 --context staging":          "only to the test Vault",
-		"--fill mounts=1 --kubeconfig " + kubeconfig: "only to the test Vault",
-		"--fill mounts=1 --namespace team":           "only to the test Vault",
-		"--fill mounts=1 --target target.yaml":       "only to the test Vault",
-		"--fill data=900GB":                          "GB of memory",
-		"--fill=":                                    "counts such as",
+		"--fill mounts=1 --context staging":                         "only to the test Vault",
+		"--fill mounts=1 --context prod --kubeconfig " + kubeconfig: "only to the test Vault",
+		"--fill mounts=1 --namespace team":                          "only to the test Vault",
+		"--fill mounts=1 --target target.yaml":                      "only to the test Vault",
+		"--fill data=900GB":                                         "GB of memory",
+		"--fill=":                                                   "counts such as",
 	} {
 		_, _, err := execute(t, strings.Fields("certify --profile quick "+args)...)
 		g.Expect(err).To(MatchError(ContainSubstring(want)), args)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 func (c *Call) selection() target.ClusterSelection {
@@ -22,6 +23,15 @@ func (c *Call) requireUserCluster(forKind string) error {
 		return nil
 	}
 	return usageErrorf("%s requires --context NAME or --kubeconfig FILE (for the kind cluster, use `vaultproof %s`)", commandName(c.cmd), forKind)
+}
+
+// requireContext guards every command that works on the user's cluster, unless it is known to only read or is a dry run.
+func (c *Call) requireContext() error {
+	dryRun, _ := c.cmd.Flags().GetBool("dry-run") // false for a command without that flag
+	if !c.onUserCluster() || dryRun || c.cmd.Name() == describeName {
+		return nil
+	}
+	return withCode(run.RequireContext(c.options), exitUsage)
 }
 
 // deployingFlags describe a Vault or a cluster that the command would have to create.

@@ -103,7 +103,7 @@ func TestCleanWithAKubeconfigKeepsKind(t *testing.T) {
 		}
 	}
 	t.Setenv("PATH", bin)
-	if err := Run(t.Context(), []string{"clean", "--kubeconfig", kubeconfig, "--artifacts", artifacts}, io.Discard, io.Discard); err != nil || requests.Load() == 0 {
+	if err := Run(t.Context(), []string{"clean", "--kubeconfig", kubeconfig, "--context", "prod", "--artifacts", artifacts}, io.Discard, io.Discard); err != nil || requests.Load() == 0 {
 		t.Errorf("%v after %d requests", err, requests.Load())
 	}
 	if calls, err := os.ReadFile(called); err == nil {

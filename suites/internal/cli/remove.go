@@ -49,10 +49,6 @@ Its snapshots are deleted only together with the keys. Requires --context or --k
 			if err := c.requireUserCluster("cluster-down"); err != nil {
 				return err
 			}
-			if opts.Data && c.selection().IsAmbiguous() {
-				return usageErrorf("kubeconfig %s has several contexts, and the current one may have changed: "+
-					"to delete data, add --context NAME", c.selection())
-			}
 			return withInstallerCode(c.installer().Remove(ctx, opts))
 		}),
 	}

@@ -17,6 +17,7 @@ It runs checks, injects faults while clients write, and ends with a verdict and 
 
 Select your own cluster with --context or --kubeconfig. Without either flag, commands work on a
 local kind cluster that vaultproof creates, regardless of $KUBECONFIG. 'vaultproof cluster-down' deletes it.
+If the kubeconfig has several contexts, a command that changes or creates anything requires --context.
 
 Exit codes: 0 success or certified, 1 failure or not certified, 2 inconclusive or invalid
 arguments, 3 infrastructure failure.`

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -49,15 +48,6 @@ func TestAuditDeploysNothing(t *testing.T) {
 	}
 	g.Expect(dockerCalls).NotTo(BeAnExistingFile())
 	g.Expect(os.ReadDir(artifacts)).To(BeEmpty())
-}
-
-func TestDataIsDeletedOnlyInANamedContext(t *testing.T) {
-	isolate(t)
-	g, kubeconfig := NewWithT(t), filepath.Join(t.TempDir(), "config")
-	const contexts = "current-context: production\ncontexts: [{name: staging, context: {}}, {name: production, context: {}}]"
-	g.Expect(os.WriteFile(kubeconfig, []byte(contexts), 0o600)).To(Succeed())
-	_, _, err := execute(t, "remove", "--kubeconfig", kubeconfig, "--data", "--confirm", "vault")
-	g.Expect(err).To(MatchError(ContainSubstring("add --context NAME")))
 }
 
 func TestAnEmptyFlagDoesNotDiscardASetting(t *testing.T) {

@@ -113,7 +113,7 @@ func (r *run) end(ctx context.Context) error {
 	case err != nil:
 		errs = append(errs, err)
 	case len(open) > 0:
-		errs = append(errs, fmt.Errorf("%s was not undone: run `vaultproof recover --kubeconfig FILE --artifacts %s`", open[0].Ref, filepath.Dir(r.dir)))
+		errs = append(errs, fmt.Errorf("%s was not undone: run `vaultproof recover --context CONTEXT --artifacts %s`", open[0].Ref, filepath.Dir(r.dir)))
 	default:
 		errs = append(errs, os.Remove(r.path()), os.Remove(r.dir))
 		if r.createdArtifacts {

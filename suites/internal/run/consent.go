@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,6 +24,9 @@ var ErrDeclined = prompt.ErrDeclined
 
 // consent returns nil if the run disrupts nothing, runs on vaultproof's own cluster, or has the user's consent.
 func (u *suite) consent(ctx context.Context, opts conformance.Options) error {
+	if err := RequireContext(opts); err != nil {
+		return err
+	}
 	if testing.Testing() && !u.command && u.clients.Power == nil {
 		logCluster(opts)
 	}
@@ -38,6 +42,15 @@ func (u *suite) consent(ctx context.Context, opts conformance.Options) error {
 			return description.String(), err
 		},
 	})
+}
+
+// RequireContext is [target.ClusterSelection.RequireContext], unless the options change no cluster or need no kubeconfig.
+func RequireContext(o conformance.Options) error {
+	profiles, _ := loadProfiles(o.Profiles, conformance.Checks()) // the run reports the error
+	if o.List || o.DryRun || usesServiceAccount(o) || slices.Contains(profiles[o.Profile], auditProfile) {
+		return nil
+	}
+	return clusterOf(o).RequireContext()
 }
 
 // logCluster names the cluster of a test, which $KUBECONFIG can select without any flag.

@@ -139,7 +139,7 @@ func (w *workstation) writeSettings(t *testing.T, store *keyStore) {
 func (s *site) deployWithData(ctx context.Context, t *testing.T) (token string) {
 	term := s.terminal(t)
 	s.attachSnapshots(t)
-	term.run(command{text: "vaultproof deploy --kubeconfig ~/.kube/config --config stack.yaml --with '' " +
+	term.run(command{text: "vaultproof deploy --context CONTEXT --config stack.yaml --with '' " +
 		"--namespace " + s.namespace})
 	vault := s.find(ctx, t)
 	harness.Must(t, harness.Poll(ctx, time.Second, timeout, func(ctx context.Context) error {

@@ -39,7 +39,7 @@ func testNextToAServingVault(ctx context.Context, t *testing.T, original *site, 
 	refused := mistake.prepare(steps[1].text).Run()
 	g.Expect(refused.ExitCode()).NotTo(BeZero())
 	g.Expect(refused.Output()).To(MatchRegexp("the Vault " + original.namespace + `@\w+ has the same keys, and may be running`))
-	mistake.run(command{text: "vaultproof remove --kubeconfig ~/.kube/config --namespace copy --data --confirm copy"})
+	mistake.run(command{text: "vaultproof remove --context CONTEXT --namespace copy --data --confirm copy"})
 
 	before, err := store.history(ctx)
 	harness.Must(t, err)

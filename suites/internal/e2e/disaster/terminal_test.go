@@ -77,7 +77,7 @@ type terminal struct {
 
 func (s *site) terminal(t *testing.T, values ...string) *terminal {
 	return &terminal{t: t, site: s, values: append(values,
-		"~/.kube/config", shell.Quote(s.kubeconfig), "-n vault ", "-n "+s.namespace+" ",
+		"--context CONTEXT", "--kubeconfig "+shell.Quote(s.kubeconfig), "-n vault ", "-n "+s.namespace+" ",
 		" --registry REGISTRY", "", // kind's nodes have the images
 		"https://vault.example.com", "https://"+s.relay.Address())}
 }

@@ -33,6 +33,7 @@ func commands(t *testing.T, page, heading string) (all []string) {
 	section, _, _ = strings.Cut(section, "\n##")
 	for _, block := range strings.Split(section, "```sh\n")[1:] {
 		code, _, _ := strings.Cut(block, "\n```")
+		code = strings.ReplaceAll(code, " --context CONTEXT", "") // the site's kubeconfig has only one
 		all = append(all, strings.Split(code, "\n")...)
 	}
 	NewWithT(t).Expect(all).NotTo(BeEmpty(), "%s has no commands below the heading %q", page, heading)

@@ -101,6 +101,10 @@ func checkTenants(t conformance.Tenants) error {
 	if _, err := os.Stat(t.Kubeconfig); err != nil {
 		return fmt.Errorf("cannot read the kubeconfig of the tenant cluster (%w): check --tenant-kubeconfig", err)
 	}
+	if (target.ClusterSelection{Kubeconfig: t.Kubeconfig}).RequireContext() != nil {
+		return errors.New("the file of --tenant-kubeconfig has several contexts: " +
+			"pass one with the output of `kubectl --context CONTEXT config view --minify --flatten`")
+	}
 	if _, err := runner.Find(t.Terraform, t.Mirror); err != nil && !errors.Is(err, runner.ErrNoTool) {
 		return err
 	}
