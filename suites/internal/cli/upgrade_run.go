@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -56,7 +57,7 @@ does not create the service account that reads the key store, so pass a token un
 	flags.BoolVar(&u.dryRun, "dry-run", false, "run the check, verify the preconditions and print the plan; do not change Vault or write any file")
 	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive, or the default snapshot cannot be saved; the report records that")
 	durationVar(flags, &opts.PodTimeout, "pod-timeout", 5*time.Minute, "time for a new pod to become healthy before the upgrade stops")
-	flags.StringVar(&opts.Snapshot, "snapshot", "", "save the snapshot for a rollback to this new `FILE` (default: in ~/.local/state/vaultproof/snapshots, and none on the kind cluster)")
+	flags.StringVar(&opts.Snapshot, "snapshot", "", "save the snapshot for a rollback to this new `FILE`; required if $CI is set (default: in ~/.local/state/vaultproof/snapshots, and none on the kind cluster)")
 	flags.BoolVar(&opts.Fault, "fault", false, "kill a pod while the versions are mixed; only on the kind cluster")
 	flags.Uint64Var(&opts.Seed, "seed", 0, "seed that selects which pod --fault kills, and when (default: from the clock)")
 	validate := func() error {
@@ -75,7 +76,7 @@ does not create the service account that reads the key store, so pass a token un
 		}
 		opts.Check, opts.DryRun = u.check, u.dryRun
 		t.Cluster = target.ClusterSelection{Kubeconfig: kubeconfig, Context: u.options.Context}
-		opts.Artifacts, opts.Disposable = u.Artifacts, !u.onUserCluster()
+		opts.Artifacts, opts.Disposable, opts.InCI = u.Artifacts, !u.onUserCluster(), os.Getenv("CI") != ""
 		opts.TestLogins = opts.TestLogins || opts.Disposable
 		result, err := rollout.Run(ctx, u.underLoad(t), opts)
 		return u.finishRollout(ctx, t, result, err)

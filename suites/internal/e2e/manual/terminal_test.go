@@ -61,7 +61,7 @@ func newTerminal(t *testing.T, admin *target.Target, adminTokenFile string) *ter
 		t: t, admin: admin, dir: dir,
 		values: map[string]string{"CONTEXT": contextName, "USER": user, "NAMESPACE": admin.Namespace},
 		env: append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "KUBECONFIG="+kubeconfig, "VAULTPROOF_YES=true",
-			"XDG_STATE_HOME="+filepath.Join(dir, "state"),
+			"XDG_STATE_HOME="+filepath.Join(dir, "state"), "CI=", // the manual's reader is not a pipeline
 			"ADMIN_NAMESPACE="+admin.Namespace, "ADMIN_POD="+admin.StatefulSet+"-0", "ADMIN_TOKEN_FILE="+adminTokenFile),
 	}
 	// The nodes' kubectl matches the cluster's version.

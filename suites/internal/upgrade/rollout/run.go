@@ -54,6 +54,8 @@ type Options struct {
 	Snapshot, Artifacts string
 	// Disposable omits the default snapshot, for the Vault on the kind cluster.
 	Disposable bool
+	// InCI refuses the default snapshot, which would be deleted with the job's runner.
+	InCI bool
 	// Logf prints a line of progress.
 	Logf func(format string, args ...any)
 }

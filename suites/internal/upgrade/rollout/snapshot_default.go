@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +9,9 @@ import (
 	"strings"
 	"time"
 )
+
+var errInCI = errors.New("$CI is set, and the default snapshot would be deleted with this job's runner: " +
+	"pass --snapshot FILE on storage that outlasts the job and is not among its artifacts")
 
 // defaultSnapshot returns the default for Options.Snapshot, or "" if the upgrade uses no snapshot.
 func (u *running) defaultSnapshot() (string, error) {
@@ -22,6 +26,8 @@ func (u *running) defaultSnapshot() (string, error) {
 		return recorded, nil // the user chose it for an earlier attempt
 	case u.opts.Disposable:
 		return "", nil
+	case u.opts.InCI:
+		return "", errInCI
 	case err != nil:
 		return "", err
 	case u.opts.Artifacts != "" && contains(u.opts.Artifacts, dir):

@@ -73,6 +73,23 @@ func TestUpgradesThatProceedWithoutASnapshot(t *testing.T) {
 	g.Expect(named.keep(t.Context())).To(MatchError(ContainSubstring("nothing was changed")))
 }
 
+func TestAnUpgradeInCIRequiresThePathOfItsSnapshot(t *testing.T) {
+	g, dir := NewWithT(t), useStateDir(t)
+	for _, force := range []bool{false, true} {
+		u := withoutToken(t, Options{InCI: true, Force: force})
+		g.Expect(u.describe(t.Context(), &Plan{})).To(MatchError(errInCI))
+		g.Expect(u.keep(t.Context())).To(MatchError(errInCI))
+	}
+	g.Expect(dir).NotTo(BeADirectory())
+
+	named := withoutToken(t, Options{InCI: true, Snapshot: filepath.Join(t.TempDir(), "before.snap")})
+	onKind, withoutRaft := withoutToken(t, Options{InCI: true, Disposable: true}), withoutToken(t, Options{InCI: true})
+	withoutRaft.live.raft = false
+	for _, u := range []*running{named, onKind, withoutRaft} {
+		g.Expect(u.describe(t.Context(), &Plan{})).To(Succeed())
+	}
+}
+
 func TestTheDefaultSnapshotIsNeverAnArtifact(t *testing.T) {
 	state := filepath.Dir(filepath.Dir(useStateDir(t)))
 	link := filepath.Join(t.TempDir(), "artifacts")
