@@ -3,6 +3,7 @@ package installer
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,6 +30,13 @@ func TestImagesArePinnedByDigest(t *testing.T) {
 	d = Deployment{Stack: stack.Options{Registry: "r.example.com"}}
 	if err := (Settings{}).pin(&d); err != nil || d.Stack.Digests != nil || d.Stack.Registry != "r.example.com" {
 		t.Errorf("without a file: %+v (%v)", d.Stack, err)
+	}
+}
+
+func TestTheExampleInstallsNoChaosMesh(t *testing.T) {
+	s, err := parse([]byte(Example))
+	if err != nil || slices.Contains(s.With, WithChaos) {
+		t.Errorf("the add-ons are %q (%v)", s.With, err)
 	}
 }
 

@@ -30,7 +30,7 @@ output "stack" {
     zones     = 3
     custody   = module.gke.custody
     snapshots = module.gke.snapshots
-    with      = ["ingress", "chaos"]
+    with      = ["ingress"]
   }, var.seal == "gcpckms" ? { seal = module.gke.seal } : {}))
 }
 

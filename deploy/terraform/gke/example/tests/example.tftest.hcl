@@ -61,7 +61,7 @@ run "the_stacks_file" {
       zones     = 3
       custody   = { project = "example", prefix = "vault", region = "us-central1" }
       snapshots = "gs://example-vault-snapshots/vault"
-      with      = ["ingress", "chaos"]
+      with      = ["ingress"]
     }
     error_message = "Unexpected settings for vaultproof deploy: ${output.stack}"
   }
