@@ -177,11 +177,11 @@ func (u *upgradeCall) record(ctx context.Context, r *report.Report) error {
 
 // publish prints and records a report, which may have ended before it has tested an image.
 func (u *upgradeCall) publish(ctx context.Context, r *report.Report) error {
+	var noEvidence error
 	if u.options.Evidence != "" && len(r.Target.Images) == 0 {
-		slog.Warn("no evidence is written, because no image was tested")
-		u.options.Evidence = ""
+		noEvidence, u.options.Evidence = errors.New("no evidence was written, because no image was tested"), ""
 	}
-	return errors.Join(u.printReport(r), u.record(context.WithoutCancel(ctx), r))
+	return errors.Join(u.printReport(r), u.record(context.WithoutCancel(ctx), r), noEvidence)
 }
 
 // withVerdictCode gives the last line of a report, and any failure to write that report, their exit code.

@@ -120,6 +120,10 @@ func (g *gateCall) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if m := g.opts.Manifests; m != nil && g.options.Evidence != "" && g.check.To == "" && m.Upgrade.To == m.Upgrade.From {
+		return usageErrorf("--evidence attests the images of an upgrade, and these manifests do not change Vault's version: " +
+			"omit --evidence, or run `vaultproof failover --manifests PATH --evidence FILE`")
+	}
 	if g.usesKind() {
 		g.kind.Run, g.opts.Kind = g.runOnKind, &g.kind
 	}

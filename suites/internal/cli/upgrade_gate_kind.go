@@ -47,11 +47,8 @@ func (g *gateCall) validateKind() error {
 	switch {
 	case g.kind.Certify && !g.usesManifests():
 		return errors.New("--certify requires --manifests, which it runs on kind; see suites/docs/manifests.md to export yours")
-	case changed(kubernetesVersionFlag) && !g.usesManifests() && g.check.To == "":
-		return errors.New("--kubernetes-version requires --manifests, which it runs on kind")
-	case changed(kubernetesVersionFlag) && !g.usesManifests(): // earlier releases ignored it
-		slog.Warn("--kubernetes-version is ignored: it requires --manifests")
-		g.kind.Kubernetes = ""
+	case changed(kubernetesVersionFlag) && !g.usesManifests():
+		return errors.New("--kubernetes-version requires --manifests, which it runs on kind: add them, or omit the flag")
 	case changed(kubernetesVersionFlag):
 		parsed, err := version.ParseGeneric(g.kind.Kubernetes)
 		if err != nil {

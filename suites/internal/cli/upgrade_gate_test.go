@@ -62,6 +62,18 @@ func TestAKubernetesVersionThatKindLacksCannotTell(t *testing.T) {
 	g.Expect(out).To(ContainSubstring("unsupported Kubernetes version"))
 }
 
+func TestGateDoesNotPassWithoutItsEvidence(t *testing.T) {
+	isolate(t)
+	for flags, want := range map[string]string{"": "do not change Vault's version", "--to 2.0.4": "no evidence was written"} {
+		g, file := NewWithT(t), filepath.Join(t.TempDir(), "evidence.json")
+		_, _, err := execute(t, append(strings.Fields("gate "+flags), "--artifacts", t.TempDir(), "--evidence", file,
+			"--base", deployedManifests, "--manifests", deployedManifests)...)
+		g.Expect(err).To(MatchError(ContainSubstring(want)))
+		g.Expect(ExitCode(err)).To(Equal(exitUsage))
+		g.Expect(file).NotTo(BeAnExistingFile())
+	}
+}
+
 func TestGatePrintsItsReportAsJSON(t *testing.T) {
 	isolate(t)
 	r := executeJSON[report.Report](t, "upgrade", "gate", "-o", "json", "--artifacts", t.TempDir(), "--base", deployedManifests, "--manifests", deployedManifests)
@@ -81,6 +93,7 @@ func TestInvalidGateArguments(t *testing.T) {
 		"--to 2.0.4 --check-only --test-command true":    "which --check-only omits",
 		"--to 2.0.4 --certify":                           "--certify requires --manifests",
 		"--kubernetes-version 1.34":                      "--kubernetes-version requires --manifests",
+		"--to 2.0.4 --kubernetes-version 1.34":           "--kubernetes-version requires --manifests",
 		"--to 2.0.4 --trials 1":                          "--trials requires --certify or",
 		"--manifests new.yaml --certify":                 "--manifests requires --base",
 		"--manifests new.yaml --kubernetes-version next": `"next" is not a version`,

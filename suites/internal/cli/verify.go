@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -21,7 +22,7 @@ func (c *Call) verifyCommand() *cobra.Command {
 		Long: `Verify the signature of a file that --evidence wrote, and print what it attests. The command fails unless
 the evidence certifies the images and meets the conditions in the flags. No cluster is required.
 
-With only --from or --to, any step of that upgrade counts. A run that tested less than the profile does not:
+With --from or --to, the default profile is "upgrade gate". A run that tested less than the profile does not count:
 - With --run-checks, or with a required check that was skipped, its evidence is FAILED.
 - With fewer than two of its built-in profile's faults, or without those that require Chaos Mesh, it is refused.
 - A custom profile that replaces a built-in one and omits one of its checks has the name "custom NAME".
@@ -53,10 +54,9 @@ func (c *Call) verify(ctx context.Context, path string, requirement evidence.Dem
 	if err := requirement.Check(); err != nil {
 		return coded{err, exitUsage}
 	}
-	if requirement.Profile != "" {
-		checks, _ := run.Selected(conformance.Options{Profile: requirement.Profile}) // none unless the profile is built in
-		requirement.Faults = run.FaultsOfAnyCluster(checks)
-	}
+	requirement.Profile = cmp.Or(requirement.Profile, "upgrade "+gateName)
+	checks, _ := run.Selected(conformance.Options{Profile: requirement.Profile}) // none unless the profile is built in
+	requirement.Faults = run.FaultsOfAnyCluster(checks)
 	key, err := evidence.PublicKey(c.options.Key)
 	if err != nil {
 		return coded{err, exitUsage}

@@ -120,7 +120,10 @@ func TestVerifyRefusesARunWithoutFaults(t *testing.T) {
 	err = verify("smoke")
 	g.Expect(err).To(MatchError(ContainSubstring("--profile is required")))
 	g.Expect(ExitCode(err)).To(Equal(exitUsage))
-	g.Expect(verify("smoke", "--to", "2.0.4")).To(MatchError(ContainSubstring("evidence of an upgrade is required")))
+	for _, profile := range []string{"smoke", "upgrade check from 1.21.1 to 2.0.4", "upgrade rehearse from 1.21.1 to 2.0.4"} {
+		g.Expect(verify(profile, "--to", "2.0.4")).To(MatchError(ContainSubstring("but upgrade gate is required")))
+	}
+	g.Expect(verify("upgrade gate from 2.0.4 to 2.0.4", "--to", "2.0.4")).To(Succeed())
 	g.Expect(verify("failover", "--profile", "failover")).To(MatchError(ContainSubstring("injected none of the faults")))
 	for _, profile := range []string{"smoke", "audit", "mine"} {
 		g.Expect(verify(profile, "--profile", profile)).To(Succeed(), profile)
