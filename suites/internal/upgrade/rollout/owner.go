@@ -35,7 +35,9 @@ const (
 type owner struct {
 	kind ownerKind
 	name string
-	helm bool // the Helm CLI
+	// helmApplies means that the Helm CLI uses server-side apply. Helm 4 does not for a release that Helm 3 installed, and
+	// then rejects --force-conflicts.
+	helmApplies bool
 	// unverified is why the owner's settings could not be read. It is then assumed to be self-healing.
 	unverified error
 }
@@ -77,7 +79,10 @@ func findOwner(ctx context.Context, client dynamic.Interface, live *appsv1.State
 	case live.Labels[kube.ManagedByLabel] == kube.ManagedBy:
 		return owner{kind: ownStack, name: "the manifests of `vaultproof up`"}
 	case live.Labels[kube.ManagedByLabel] == "Helm" || live.Annotations[helmRelease] != "":
-		return owner{helm: true, name: oneLine("Helm release " + cmp.Or(live.Annotations[helmRelease], live.Labels[instanceLabel], live.Name))}
+		applies := slices.ContainsFunc(live.ManagedFields, func(f metav1.ManagedFieldsEntry) bool {
+			return f.Manager == "helm" && f.Operation == metav1.ManagedFieldsOperationApply
+		})
+		return owner{helmApplies: applies, name: oneLine("Helm release " + cmp.Or(live.Annotations[helmRelease], live.Labels[instanceLabel], live.Name))}
 	}
 	return owner{name: "the tool that deploys StatefulSet " + live.Name}
 }
@@ -168,8 +173,8 @@ func (o owner) warning(image, old string) string {
 		return ""
 	}
 	text := fmt.Sprintf("also set %s in %s, or the next deployment reverts the image to %s, which must not start on the new version's data", image, o.name, old)
-	if o.helm {
-		text += ". With Helm 4, pass --force-conflicts when you next change the image, because field manager vaultproof owns it after this upgrade"
+	if o.helmApplies {
+		text += ". Pass --force-conflicts to Helm when you next change the image, because field manager vaultproof owns it after this upgrade"
 	}
 	return text
 }

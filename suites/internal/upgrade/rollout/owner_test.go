@@ -68,6 +68,11 @@ func TestFindOwner(t *testing.T) {
 		helmOnly    = metav1.ObjectMeta{Labels: marks{instanceLabel: "secrets"}, Annotations: marks{helmRelease: "secrets\nreboot"}}
 		vaultproofs = metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/managed-by": "vaultproof"}}
 	)
+	helm := func(operation metav1.ManagedFieldsOperationType) metav1.ObjectMeta {
+		return metav1.ObjectMeta{Annotations: marks{helmRelease: "secrets"}, ManagedFields: []metav1.ManagedFieldsEntry{
+			{Manager: "helm", Operation: operation}, {Manager: "kubectl", Operation: metav1.ManagedFieldsOperationApply},
+		}}
+	}
 	for name, c := range map[string]struct {
 		meta       metav1.ObjectMeta
 		api        marks
@@ -90,6 +95,8 @@ func TestFindOwner(t *testing.T) {
 		"HelmRelease, forbidden":    {released, nil, selfHealing, "Flux", true},
 		"migrated from Argo CD":     {migrated, kustomization(`{}`), selfHealing, "Flux", false},
 		"Helm, with a line break":   {helmOnly, nil, deployer, "Helm release secrets reboot", false},
+		"installed by Helm 3":       {helm(metav1.ManagedFieldsOperationUpdate), nil, deployer, "Helm release secrets", false},
+		"installed by Helm 4":       {helm(metav1.ManagedFieldsOperationApply), nil, deployer, "Helm release secrets", false},
 		"the stack of this project": {vaultproofs, nil, ownStack, "vaultproof up", false},
 	} {
 		c.meta.Namespace, c.meta.Name = "keeper", "safe"
@@ -98,7 +105,7 @@ func TestFindOwner(t *testing.T) {
 			t.Errorf("%s: got %+v, want kind %d, name %q, unverified %t", name, got, c.kind, c.name, c.unverified)
 		}
 		warning := got.warning(newImage, oldImage)
-		if strings.Contains(warning, "--force-conflicts") != strings.HasPrefix(name, "Helm,") || (warning == "") != (c.kind == ownStack) {
+		if strings.Contains(warning, "--force-conflicts") != (name == "installed by Helm 4") || (warning == "") != (c.kind == ownStack) {
 			t.Errorf("%s: the warning is %q", name, warning)
 		}
 	}
