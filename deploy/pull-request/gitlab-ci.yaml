@@ -1,6 +1,7 @@
 # Include this file, and render the manifests to vault.yaml as an artifact of a job in an earlier stage.
 # Set VAULTPROOF_REPOSITORY to the Git URL of the repository that holds this file, and optionally VAULTPROOF_REF.
 # vaultproof-failover requires a disposable runner with the shell executor, Docker, Go and make (here, tagged kind).
+# If the manifests have an unsealer, pull its image on that runner, or set VP_UNSEAL to "true" to leave it untested.
 .vaultproof:
   stage: test
   rules:

@@ -1,8 +1,8 @@
 #!/bin/bash
 # Runs one step of a pull request check, for the GitHub Action, the GitLab jobs and the gates in deploy/nightly:
-#   run.sh lint | certify | gate [flags of vaultproof upgrade gate, such as --kubeconfig]
+#   run.sh lint | certify | gate [flags of vaultproof upgrade gate, such as --context]
 # The exit code is vaultproof's. The variables are:
-#   VP_MANIFESTS, VP_BASE, VP_ACCEPTED, VP_PROFILE, VP_REQUIRE_PROMISES
+#   VP_MANIFESTS, VP_BASE, VP_ACCEPTED, VP_PROFILE, VP_REQUIRE_PROMISES, VP_UNSEAL
 #                        the inputs of .github/actions/manifests/action.yml, except for the profile "none"
 #   VP_ARTIFACTS         the directory of the results (default vaultproof-report)
 #   VP_FORMAT            the output format of lint
@@ -43,6 +43,8 @@ certify)
   flags+=("--manifests=$(realpath -- "$manifests")" "--profile=${VP_PROFILE:-failover}" "--artifacts=$artifacts")
   # Not the default, because the sandbox unseals a Shamir seal itself, and then cannot verify re-unseal.
   flags+=("--require-promises=${VP_REQUIRE_PROMISES:-false}")
+  # With --unseal=false, nothing would unseal a Vault that has no unsealer.
+  [ "${VP_UNSEAL:-false}" = false ] || flags+=("--unseal=$VP_UNSEAL")
   # The images are built from the checkout that contains the working directory.
   cd "$root"
   status=0

@@ -170,6 +170,12 @@ func unverifiedPromises(r *Report) (open []string) {
 			open = append(open, sentence(fmt.Sprintf("The %s promise is required, but was not verified: %s", p.Name, p.Text)))
 		}
 	}
+	for _, s := range r.Substitutions {
+		if s.ReplacesUnsealer && len(r.Faults) > 0 && len(r.Promises) > 0 {
+			open = append(open, "Your unsealer was not tested: "+s.Change+". Fix the cause that the substitutions name, "+
+				"such as an image that Docker lacks, or pass --unseal (Options.Unseal in Go) to test everything else.")
+		}
+	}
 	return open
 }
 

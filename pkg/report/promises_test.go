@@ -106,6 +106,21 @@ func TestTheVerdictStatesItsScope(t *testing.T) {
 	}
 }
 
+func TestAnUntestedUnsealerCertifiesNothing(t *testing.T) {
+	for _, chosen := range [][]string{nil, {"RES-01"}} {
+		g, r := gomega.NewWithT(t), runWithCustody(Held)
+		r.Chosen, r.Substitutions = chosen, []Substitution{{Change: "it cannot run", ReplacesUnsealer: true}}
+		r.Faults = nil
+		Judge(r, nil)
+		g.Expect(ExitCode(r.Verdict)).To(gomega.BeZero(), "without faults, no unsealer is needed")
+
+		r.Faults = runWithCustody(Held).Faults
+		Judge(r, nil)
+		g.Expect(r.Verdict).To(gomega.Equal(VerdictInconclusive))
+		g.Expect(r.Reasons).To(gomega.ContainElement(gomega.MatchRegexp("not tested: it cannot run.*--unseal")))
+	}
+}
+
 func TestRequirePromises(t *testing.T) {
 	for _, c := range []struct {
 		custody  PromiseStatus

@@ -11,6 +11,9 @@ type Substitution struct {
 	Change string `json:"change"`
 	// NotProven is what the verdict does not cover because of the change; empty if it covers everything.
 	NotProven string `json:"notProven,omitempty"`
+	// ReplacesUnsealer means that the manifests have an unsealer that could not be tested, and that the user did not accept
+	// that with --unseal. A run with faults is then inconclusive.
+	ReplacesUnsealer bool `json:"replacesUnsealer,omitempty"`
 }
 
 // String returns the substitution as one line for a terminal.

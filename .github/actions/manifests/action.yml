@@ -17,6 +17,11 @@ inputs:
   require-promises:
     description: Whether the run must verify all four promises.
     default: "false"
+  unseal:
+    description: >-
+      Whether vaultproof unseals restarted pods instead of testing the unsealer in the manifests. Otherwise, an unsealer
+      that cannot run on kind makes the result inconclusive.
+    default: "false"
   artifact:
     description: Name of the uploaded artifact.
     default: vaultproof-report
@@ -47,10 +52,11 @@ runs:
         VP_ACCEPTED: ${{ inputs.accepted }}
         VP_PROFILE: ${{ inputs.profile }}
         VP_REQUIRE_PROMISES: ${{ inputs.require-promises }}
+        VP_UNSEAL: ${{ inputs.unseal }}
         VP_ARTIFACTS: ${{ runner.temp }}/vaultproof-report
       run: |
         trap 'sudo chown -R "$USER" "$VP_ARTIFACTS"' EXIT
-        sudo --preserve-env=VP_MANIFESTS,VP_ACCEPTED,VP_PROFILE,VP_REQUIRE_PROMISES,VP_ARTIFACTS env "PATH=$PATH" CI=true \
+        sudo --preserve-env=VP_MANIFESTS,VP_ACCEPTED,VP_PROFILE,VP_REQUIRE_PROMISES,VP_UNSEAL,VP_ARTIFACTS env "PATH=$PATH" CI=true \
           bash "$GITHUB_ACTION_PATH/../../../deploy/pull-request/run.sh" certify
     - name: Write the job summary
       if: always()

@@ -39,6 +39,7 @@ tests that. This requires Docker.
 
 With --manifests, certify runs your rendered manifests on the kind cluster instead of the hardened Vault,
 without access to anything outside it. The default profile is then 'any'. The report lists what was substituted.
+If their unsealer cannot work there, a run with faults is inconclusive unless you pass --unseal.
 
 In your own cluster you must choose a profile. 'audit' only reads. 'smoke' injects no faults, but it creates
 test pods and may restart a standby. 'failover' and 'any' inject faults, so all clients of the Vault see outages.

@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -70,15 +69,18 @@ func TestGateScript(t *testing.T) {
 	}
 }
 
-func TestPullRequestScriptCanRequirePromises(t *testing.T) {
+func TestPullRequestScriptPassesItsSettings(t *testing.T) {
 	g := NewWithT(t)
 	echo, err := exec.LookPath("echo")
 	g.Expect(err).NotTo(HaveOccurred())
-	for setting, want := range map[string]bool{"VP_REQUIRE_PROMISES=": false, "VP_REQUIRE_PROMISES=true": true} {
+	for setting, want := range map[string]string{
+		"VP_REQUIRE_PROMISES=":     "--require-promises=false\n",
+		"VP_REQUIRE_PROMISES=true": "--require-promises=true\n",
+		"VP_UNSEAL=false":          "--require-promises=false\n",
+		"VP_UNSEAL=true":           " --unseal=true\n",
+	} {
 		cmd := exec.CommandContext(t.Context(), "bash", "../../../deploy/pull-request/run.sh", "certify")
 		cmd.Env = append(os.Environ(), "VP_MANIFESTS=.", "VP_ARTIFACTS="+t.TempDir(), "VP_PROGRAM="+echo, setting)
-		out, err := cmd.CombinedOutput()
-		g.Expect(err).NotTo(HaveOccurred(), "%s", out)
-		g.Expect(strings.Contains(string(out), "--require-promises=true")).To(Equal(want), "%s: %s", setting, out)
+		g.Expect(cmd.CombinedOutput()).To(HaveSuffix(want), setting)
 	}
 }

@@ -33,7 +33,7 @@ func (g *gateCall) addKindFlags(cmd *cobra.Command) {
 	flags.StringVar(&g.kind.Kubernetes, kubernetesVersionFlag, "",
 		"`VERSION` of Kubernetes to upgrade to: run the manifests on kind with it, and drain each node")
 	g.manifests.addPrivilegedFlag(cmd)
-	g.useAs(cmd, "unseal", "on kind, unseal restarted pods (default true); set it to false to test the unsealer in the manifests")
+	g.useAs(cmd, "unseal", "on kind, unseal restarted pods instead of testing the unsealer in the manifests")
 	g.use(cmd, "images", "trials", "budgets")
 }
 
