@@ -31,7 +31,7 @@ func TestHold(t *testing.T) {
 	api.hold(p.Name, "incident 7", true)
 	must(t, p.Client(r.secret(r.Ring.Root())).Sys().Seal())
 	s := p.await("held", settle, held)
-	if !strings.Contains(s.Why, "incident 7") || !strings.Contains(s.Why, "kubectl -n vault annotate pod vault-0 vaultproof.dev/hold-") || s.Hold != "incident 7" {
+	if !strings.Contains(s.Why, "incident 7") || !strings.Contains(s.Why, "kubectl --context CONTEXT -n vault annotate pod vault-0 vaultproof.dev/hold-") || s.Hold != "incident 7" {
 		t.Errorf("hold %q, why %q; want the reason and how to end it", s.Hold, s.Why)
 	}
 	stays("sealed on purpose")

@@ -118,7 +118,7 @@ func TestToken(t *testing.T) {
 		must(t, root.Sys().PutPolicy("admin", `path "*" { capabilities = ["read"] }`))
 		restart()
 		s := p.await("telling", settle, reserved)
-		if !strings.Contains(s.Why, "policy admin") || !strings.Contains(s.Why, "kubectl exec") || !strings.Contains(s.Why, p.Name+" -c bootstrap -- /usr/local/bin/bootstrap break-glass") {
+		if !strings.Contains(s.Why, "policy admin") || !strings.Contains(s.Why, "kubectl --context CONTEXT exec") || !strings.Contains(s.Why, p.Name+" -c bootstrap -- /usr/local/bin/bootstrap break-glass") {
 			t.Errorf("the reason %q does not name the difference and the command to run", s.Why)
 		}
 		p.breakGlass()

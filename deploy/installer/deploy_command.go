@@ -79,7 +79,7 @@ func (i Installer) deploy(ctx context.Context, settings Settings, o DeployOption
 		return Invalid(err)
 	}
 	d.Stack.Gates, d.Stack.ForRestore, d.Stack.Disposable = i.Gates, o.ForRestore, o.ForTest
-	d.Stack.SourceStopped = o.SourceStopped
+	d.Stack.SourceStopped, d.Stack.Cluster = o.SourceStopped, i.Cluster
 	d.Stack.Patches = append(d.Stack.Patches, o.Patches...)
 	if err := i.checkPatchesIn(ctx, client, d.Stack); err != nil {
 		return err
@@ -114,7 +114,7 @@ func (i Installer) deploy(ctx context.Context, settings Settings, o DeployOption
 			return err
 		}
 	}
-	_, err = fmt.Fprintln(o.Out, d.Next(ctx, client, i.Cluster.Kubeconfig, i.Cluster.Context))
+	_, err = fmt.Fprintln(o.Out, d.Next(ctx, client))
 	return err
 }
 

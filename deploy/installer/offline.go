@@ -46,7 +46,7 @@ func (s Settings) checkWithoutCluster(opts stack.Options) error {
 		return errors.New("without a cluster, the platform is required: set platform or --platform to gke or other")
 	case len(s.APIServer) == 0:
 		return errors.New("without a cluster, the API server's addresses are required: set apiServer or --api-server " +
-			"to each IP:PORT that `kubectl get service,endpointslice -n default kubernetes` shows")
+			"to each IP:PORT that `kubectl --context CONTEXT get service,endpointslice -n default kubernetes` shows")
 	case len(opts.Custody.CIDRs) == 0 && notAnIP != nil:
 		return errors.New("without a cluster, the key store's addresses are required: set custody.networks or " +
 			"--custody-networks to the CIDRs at which the pods reach custody.endpoint")
@@ -64,7 +64,7 @@ func (s Settings) apiServer() (addresses []netip.AddrPort, err error) {
 		if ip := address.Addr().Unmap(); ip.IsLoopback() || ip.IsUnspecified() {
 			return nil, invalid(fmt.Sprintf("apiServer[%d]", i),
 				"apiServer contains %s, at which a pod reaches only itself: use each IP:PORT that "+
-					"`kubectl get service,endpointslice -n default kubernetes` shows, not the address in your kubeconfig", text)
+					"`kubectl --context CONTEXT get service,endpointslice -n default kubernetes` shows, not the address in your kubeconfig", text)
 		}
 		addresses = append(addresses, address)
 	}

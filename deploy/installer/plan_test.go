@@ -44,10 +44,11 @@ func TestTheExampleInstallsNoChaosMesh(t *testing.T) {
 func TestTheNextCommandsGoToTheSameCluster(t *testing.T) {
 	d := Deployment{Stack: stack.Options{Namespace: "vault"}}
 	for name, c := range map[string]struct{ path, context, kubectl, certify string }{
-		"the current context": {"/home/a/config", "", "kubectl --kubeconfig /home/a/config get", "--kubeconfig /home/a/config --namespace"},
-		"another one":         {"/home/a b/config", "prod eu", "kubectl --kubeconfig '/home/a b/config' --context 'prod eu' get", "--kubeconfig '/home/a b/config' --context 'prod eu' --namespace"},
+		"the current context": {"/home/a/config", "", "kubectl --kubeconfig /home/a/config --context CONTEXT -n vault get", "--kubeconfig /home/a/config --namespace"},
+		"another one":         {"/home/a b/config", "prod eu", "kubectl --kubeconfig '/home/a b/config' --context 'prod eu' -n vault get", "--kubeconfig '/home/a b/config' --context 'prod eu' --namespace"},
 	} {
-		if text := d.Next(t.Context(), nil, c.path, c.context); !strings.Contains(text, c.kubectl) || !strings.Contains(text, c.certify) {
+		d.Stack.Cluster.Kubeconfig, d.Stack.Cluster.Context = c.path, c.context
+		if text := d.Next(t.Context(), nil); !strings.Contains(text, c.kubectl) || !strings.Contains(text, c.certify) {
 			t.Errorf("%s: want %q and %q in\n%s", name, c.kubectl, c.certify, text)
 		}
 	}

@@ -213,8 +213,8 @@ func awaitIssued(ctx context.Context, client kubernetes.Interface, opts Options,
 		return verifyIssued(secret, opts)
 	})
 	if err != nil {
-		return server, fmt.Errorf("cert-manager did not issue a certificate to Secret %s/%s within %s (%w): run `kubectl -n %s describe certificate vault-server` for details",
-			opts.Namespace, tlsSecret, issueTimeout, err, opts.Namespace)
+		return server, fmt.Errorf("cert-manager did not issue a certificate to Secret %s/%s within %s (%w): run `%s describe certificate vault-server` for details",
+			opts.Namespace, tlsSecret, issueTimeout, err, opts.Cluster.Kubectl(opts.Namespace))
 	}
 	return server, nil
 }

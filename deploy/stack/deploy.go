@@ -39,7 +39,7 @@ func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 		return err
 	}
 	// An operator may have sealed Vault while its pods were being replaced.
-	stopped, err := checkStopped(ctx, d.client, d.opts.Namespace)
+	stopped, err := checkStopped(ctx, d.client, d.opts)
 	if err := errors.Join(append(stopped, err)...); err != nil {
 		return err
 	}

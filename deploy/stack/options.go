@@ -59,6 +59,8 @@ const readyTimeout = 90 * time.Second
 
 // Options configures a deployment. A zero value selects the field's default.
 type Options struct {
+	// Cluster only names the cluster in the commands that errors print.
+	Cluster target.ClusterSelection
 	// Namespace is the namespace of all namespaced objects. The default is "vault".
 	Namespace string
 	// Overlay is the name of a directory in deploy/vault/overlays. The default is "kind".

@@ -172,7 +172,7 @@ func TestPreflightComparesAPatchedSizeWithThePVCs(t *testing.T) {
 		"size is unpatched":  {patch: podPatch("{}"), sizes: []string{"9Gi", "9Gi", "9Gi"}},
 		"larger than wanted": {sizePatch("5Gi"), []string{"9Gi", "9Gi", "9Gi"}, "cannot shrink"},
 		"partly expanded": {sizePatch("5Gi"), []string{"5Gi", "1Gi", "1Gi"},
-			`kubectl patch pvc -n vault data-vault-1 data-vault-2 -p '{"spec":{"resources":{"requests":{"storage":"5Gi"}}}}'`},
+			`kubectl --context CONTEXT -n vault patch pvc data-vault-1 data-vault-2 -p '{"spec":{"resources":{"requests":{"storage":"5Gi"}}}}'`},
 	} {
 		objects := []runtime.Object{node(0), node(1), node(2)}
 		for i, size := range c.sizes {

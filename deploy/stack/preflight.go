@@ -107,7 +107,7 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 		func() ([]error, error) { return kube.Forbidden(ctx, client, append(kube.Objects{secret}, objects...)) },
 		func() ([]error, error) { return checkClaimsAreVisible(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkNamespace(ctx, client, opts) },
-		func() ([]error, error) { return checkStopped(ctx, client, opts.Namespace) },
+		func() ([]error, error) { return checkStopped(ctx, client, opts) },
 		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkVersion(ctx, client, opts, objects) },
 		func() ([]error, error) { return checkKeyLocation(ctx, client, opts) },
@@ -167,7 +167,7 @@ func checkNamespace(ctx context.Context, client kubernetes.Interface, opts Optio
 	case err != nil:
 		return nil, fmt.Errorf("reading namespace %s: %w", opts.Namespace, err)
 	case opts.GivenNamespace:
-		return checkGivenNamespace(ctx, client, live)
+		return checkGivenNamespace(ctx, client, opts, live)
 	case live.Labels[kube.ManagedByLabel] != kube.ManagedBy:
 		return []error{fmt.Errorf("namespace %s already exists and is not managed by vaultproof, so nothing was deployed: choose another namespace, or label it %s=%s to let vaultproof use it (and later delete it with all its contents)",
 			opts.Namespace, kube.ManagedByLabel, kube.ManagedBy)}, nil
@@ -177,8 +177,8 @@ func checkNamespace(ctx context.Context, client kubernetes.Interface, opts Optio
 
 // checkStopped rejects a StatefulSet that was scaled to zero. That is how an operator seals Vault in an emergency, and
 // new pods would unseal themselves.
-func checkStopped(ctx context.Context, client kubernetes.Interface, namespace string) ([]error, error) {
-	live, err := deployedSet(ctx, client, namespace)
+func checkStopped(ctx context.Context, client kubernetes.Interface, opts Options) ([]error, error) {
+	live, err := deployedSet(ctx, client, opts.Namespace)
 	if live == nil {
 		return nil, ignoreForbidden(err)
 	}
@@ -186,19 +186,19 @@ func checkStopped(ctx context.Context, client kubernetes.Interface, namespace st
 		return nil, nil
 	}
 	return []error{fmt.Errorf("StatefulSet %s/%s is scaled to zero, which keeps Vault sealed, and a deployment would unseal "+
-		"it: if Vault may serve again, first run `kubectl --context CONTEXT scale -n %[1]s statefulset %[2]s --replicas=%[3]d`",
-		namespace, statefulSetName, Pods)}, nil
+		"it: if Vault may serve again, first run `%s scale statefulset %[2]s --replicas=%[4]d`",
+		opts.Namespace, statefulSetName, opts.Cluster.Kubectl(opts.Namespace), Pods)}, nil
 }
 
 const enforceLabel = "pod-security.kubernetes.io/enforce"
 
 // checkGivenNamespace requires that the namespace enforces the restricted Pod Security level and contains no other
 // pods, which the stack's network policies would isolate.
-func checkGivenNamespace(ctx context.Context, client kubernetes.Interface, given *corev1.Namespace) ([]error, error) {
+func checkGivenNamespace(ctx context.Context, client kubernetes.Interface, opts Options, given *corev1.Namespace) ([]error, error) {
 	var all []error
 	if level := given.Labels[enforceLabel]; level != "restricted" {
-		all = append(all, fmt.Errorf("namespace %s allows pods with elevated privileges next to Vault (its Pod Security level is %q, want restricted): run kubectl label namespace %s --overwrite %s=restricted",
-			given.Name, level, given.Name, enforceLabel))
+		all = append(all, fmt.Errorf("namespace %s allows pods with elevated privileges next to Vault (its Pod Security level is %q, want restricted): run %s label namespace %s --overwrite %s=restricted",
+			given.Name, level, opts.Cluster.Kubectl(""), given.Name, enforceLabel))
 	}
 	pods, err := client.CoreV1().Pods(given.Name).List(ctx, metav1.ListOptions{LabelSelector: kube.ManagedByLabel + "!=" + kube.ManagedBy})
 	if err != nil {

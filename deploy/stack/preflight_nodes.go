@@ -31,7 +31,7 @@ func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, 
 	if err != nil {
 		return nil, ignoreForbidden(fmt.Errorf("listing the nodes for Vault: %w", err))
 	}
-	all := nodeProblems(list.Items, pod, selector, opts.Zones)
+	all := nodeProblems(list.Items, pod, selector, opts)
 	warning := "Vault stays pending until the autoscaler adds its nodes; if that takes too long, deploy again"
 	details := []any{"timeout", opts.Timeout}
 	if len(all) == 0 {
@@ -55,11 +55,12 @@ func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, 
 }
 
 // nodeProblems returns the reasons why the selected nodes cannot run Vault.
-func nodeProblems(nodes []corev1.Node, pod corev1.PodSpec, selector string, wanted int) []error {
+func nodeProblems(nodes []corev1.Node, pod corev1.PodSpec, selector string, opts Options) []error {
+	kubectl, wanted := opts.Cluster.Kubectl(""), opts.Zones
 	remediation := "provide three untainted nodes, or select other nodes with a node selector and tolerations"
 	if selector != "" {
-		remediation = fmt.Sprintf("label three nodes, ideally one per zone (kubectl label node NAME %s %s=ZONE), and taint them to exclude other pods (kubectl taint node NAME %s:NoSchedule)",
-			strings.ReplaceAll(selector, ",", " "), zoneLabel, strings.Split(selector, ",")[0])
+		remediation = fmt.Sprintf("label three nodes, ideally one per zone (%s label node NAME %s %s=ZONE), and taint them to exclude other pods (%s taint node NAME %s:NoSchedule)",
+			kubectl, strings.ReplaceAll(selector, ",", " "), zoneLabel, kubectl, strings.Split(selector, ",")[0])
 	}
 	if len(nodes) == 0 && selector != "" {
 		return []error{fmt.Errorf("no node has the label %s, so Vault cannot be scheduled: %s", selector, remediation)}

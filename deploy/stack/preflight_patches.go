@@ -78,11 +78,11 @@ func checkVolumeSizes(ctx context.Context, client kubernetes.Interface, opts Opt
 		if smaller := byComparison[-1]; len(smaller) > 0 {
 			problems = append(problems, fmt.Errorf("a patch sets volume %s to %s, but a StatefulSet cannot resize its "+
 				"existing PVCs: expand them first, which requires a StorageClass with allowVolumeExpansion: "+
-				`kubectl patch pvc -n %s %s -p '{"spec":{"resources":{"requests":{"storage":"%[2]s"}}}}'`,
-				template.Name, want, set.Namespace, strings.Join(smaller, " ")))
+				`%s patch pvc %s -p '{"spec":{"resources":{"requests":{"storage":"%[2]s"}}}}'`,
+				template.Name, want, opts.Cluster.Kubectl(set.Namespace), strings.Join(smaller, " ")))
 		} else if len(byComparison[0]) == 0 && len(byComparison[1]) > 0 {
 			problems = append(problems, fmt.Errorf("a patch sets volume %s to %s, but its existing PVCs are larger and "+
-				"cannot shrink: use the size that `kubectl get pvc -n %s` shows", template.Name, want, set.Namespace))
+				"cannot shrink: use the size that `%s get pvc` shows", template.Name, want, opts.Cluster.Kubectl(set.Namespace)))
 		}
 	}
 	return problems, nil

@@ -96,7 +96,7 @@ func TestNodeMustFitInitContainers(t *testing.T) {
 	small.Status.Allocatable = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
 	requests := corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("2Gi")}
 	pod := corev1.PodSpec{InitContainers: []corev1.Container{{Resources: corev1.ResourceRequirements{Requests: requests}}}}
-	got := fmt.Sprint(nodeProblems([]corev1.Node{*small}, pod, "", 0))
+	got := fmt.Sprint(nodeProblems([]corev1.Node{*small}, pod, "", Options{}))
 	if !strings.Contains(got, "has 1Gi of memory left, and the pod requests 2Gi") {
 		t.Errorf("got %q, want that the node is too small", got)
 	}

@@ -50,9 +50,9 @@ func TestPreflight(t *testing.T) {
 	foreign := &corev1.Namespace{Name: "vault"}
 	for want, c := range map[string]*fake.Clientset{
 		"no node has the label dedicated=vault":                               client(""),
-		"kubectl label node NAME dedicated=vault":                             client(""),
+		"kubectl --context CONTEXT label node NAME dedicated=vault":           client(""),
 		"2 of the 3 nodes that Vault needs":                                   client("", node(0), node(1)),
-		"and run `kubectl uncordon node-1`":                                   client("", node(0), cordoned, node(2)),
+		"and run `kubectl --context CONTEXT uncordon node-1`":                 client("", node(0), cordoned, node(2)),
 		"node node-2 is not Ready":                                            client("", node(0), node(1), down),
 		"update statefulsets in namespace vault":                              client("statefulsets", node(0), node(1), node(2)),
 		"lacks permission to create, get, patch, update namespaces in the cl": client("namespaces", node(0), node(1), node(2)),

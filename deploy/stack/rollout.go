@@ -98,8 +98,8 @@ func replacePods(ctx context.Context, faults *fault.Env, cluster applier, object
 		}
 		if len(r.down) > 0 {
 			return fmt.Errorf("pod %s/%s is not ready after %s, so no other pod was replaced, to preserve quorum: find the "+
-				"cause with `kubectl describe pod -n %[1]s %[2]s`, then deploy again%[4]s",
-				r.namespace, r.down[0], timeout, diagnose(ctx, client, r.namespace))
+				"cause with `%s describe pod %[2]s`, then deploy again%[5]s",
+				r.namespace, r.down[0], timeout, target.ClusterSelection{}.Kubectl(r.namespace), diagnose(ctx, client, r.namespace))
 		}
 	}
 	return nil

@@ -136,7 +136,7 @@ func TestRolloutStopsIfTheReplacementIsNotReady(t *testing.T) {
 		r := rolling(t, newImage, "vault-0")
 		r.heals = false
 		err := replacePods(t.Context(), r.faults(), r, objects, 0)
-		if err == nil || !strings.Contains(err.Error(), "kubectl describe pod -n vault vault-0") || r.deleted() != "vault-0" {
+		if err == nil || !strings.Contains(err.Error(), "kubectl --context CONTEXT -n vault describe pod vault-0") || r.deleted() != "vault-0" {
 			t.Errorf("deleted %q: %v", r.deleted(), err)
 		}
 	})

@@ -114,7 +114,7 @@ func TestDeployKeepsAnEmergencySeal(t *testing.T) {
 	set.Spec.Replicas = new(int32(0))
 	for _, opts := range []Options{production(), testOptions()} {
 		NewWithT(t).Expect(preflight(t.Context(), withNodes(set), opts)).
-			To(MatchError(ContainSubstring("scale -n vault statefulset vault --replicas=3")))
+			To(MatchError(ContainSubstring("-n vault scale statefulset vault --replicas=3")))
 	}
 }
 

@@ -96,6 +96,6 @@ func cordonChange(ctx context.Context, ours annotationFilter) kube.FieldChange[*
 			return kube.Written
 		},
 		Undo:    func(node *corev1.Node) { node.Spec.Unschedulable = false },
-		Command: func(node *corev1.Node) string { return manualCommand("kubectl", "uncordon", node.Name) },
+		Command: func(node *corev1.Node) string { return kubectl("", "uncordon", node.Name) },
 	}
 }

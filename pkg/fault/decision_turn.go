@@ -62,7 +62,7 @@ func (e *Env) awaitTurn(ctx context.Context, vault peers, stopsPod bool) (settle
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("%w, because %w: find the cause with `kubectl -n %s describe pods`", ErrUnsettled, err, e.Namespace)
+		return false, fmt.Errorf("%w, because %w: find the cause with `%s`", ErrUnsettled, err, kubectl(e.Namespace, "describe", "pods"))
 	}
 	traits, err := vault.Traits(ctx)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	quoting "github.com/vaultproof/vaultproof/pkg/base/shell"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // manualCommand returns a command that an operator can paste into a shell.
@@ -15,7 +16,8 @@ func manualCommand(args ...string) string {
 	return strings.Join(quoted, " ")
 }
 
-// kubectl is manualCommand for an object in a namespace.
+// kubectl is manualCommand for an object in a namespace, or in none. A fault knows only the API server's address, so
+// the context is a placeholder.
 func kubectl(namespace string, args ...string) string {
-	return manualCommand(append([]string{"kubectl", "--namespace", namespace}, args...)...)
+	return target.ClusterSelection{}.Kubectl(namespace) + " " + manualCommand(args...)
 }

@@ -59,7 +59,7 @@ func expectKept(t *testing.T, client kubernetes.Interface, dir string, means Mea
 }
 
 func TestRecoverKeepsAnOperatorsEditOfARole(t *testing.T) {
-	const grant = `kubectl --namespace vault patch role registration --type=json --patch ` +
+	const grant = `kubectl --context CONTEXT -n vault patch role registration --type=json --patch ` +
 		`'[{"op":"add","path":"/rules/-","value":{"verbs":["patch"],"apiGroups":[""],"resources":["pods"]}}]'`
 	for name, c := range map[string]struct {
 		rule        rbacv1.PolicyRule
@@ -110,7 +110,7 @@ func TestRecoverKeepsAnOperatorsCordon(t *testing.T) {
 	testutil.Must(t, env.cordon(t.Context(), Ref{Kind: KindCordon, Name: "n"}))
 	setUnschedulable(t, client, "null")
 	setUnschedulable(t, client, "true")
-	expectKept(t, client, dir, Means{}, "kubectl uncordon n")
+	expectKept(t, client, dir, Means{}, "kubectl --context CONTEXT uncordon n")
 	if !readNode(t, client).Spec.Unschedulable {
 		t.Error("the node was uncordoned")
 	}
@@ -147,7 +147,7 @@ func TestRecoverUncordonsForAnEarlierRelease(t *testing.T) {
 func TestRecoverKeepsAHoldThatAnOperatorTookOver(t *testing.T) {
 	client := fake.NewClientset(&corev1.Pod{ObjectMeta: marked("vault-0", HoldAnnotation, "incident 7")})
 	dir := leftBy(t, Ref{Kind: KindHold, Namespace: "vault", Name: "vault-0"})
-	expectKept(t, client, dir, Means{}, "kubectl --namespace vault annotate pod vault-0 vaultproof.dev/hold-")
+	expectKept(t, client, dir, Means{}, "kubectl --context CONTEXT -n vault annotate pod vault-0 vaultproof.dev/hold-")
 }
 
 // The precondition protects a hold that an operator sets between the read and the patch.
@@ -171,7 +171,7 @@ func TestRecoverKeepsALabelThatVaultHasSetSince(t *testing.T) {
 		[]byte(`{"metadata":{"labels":{"vault-active":"true"}}}`), metav1.PatchOptions{FieldManager: "vault"})
 	testutil.Must(t, err)
 	ref := Ref{Kind: kindLabel, Namespace: "vault", Name: "vault-1/" + active}
-	expectKept(t, client, leftBy(t, ref), Means{}, "kubectl --namespace vault label pod vault-1 vault-active=false --overwrite")
+	expectKept(t, client, leftBy(t, ref), Means{}, "kubectl --context CONTEXT -n vault label pod vault-1 vault-active=false --overwrite")
 	ref.Detail = "the UID of a deleted pod"
 	expectKept(t, labelledPods("true", "true"), leftBy(t, ref), Means{}, "")
 }

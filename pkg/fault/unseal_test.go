@@ -88,7 +88,7 @@ func (v *manualVault) expect(kept []*owned.Kept, reason string) {
 	if reason == "" || len(kept) != 1 || !strings.Contains(kept[0].Reason, reason) {
 		t.Fatalf("kept %v, want the reason %q", kept, reason)
 	}
-	if want := "kubectl --namespace vault exec -it vault-0 -c vault -- vault operator unseal"; kept[0].Command != want {
+	if want := "kubectl --context CONTEXT -n vault exec -it vault-0 -c vault -- vault operator unseal"; kept[0].Command != want {
 		t.Errorf("the command is %q, want %q", kept[0].Command, want)
 	}
 }

@@ -223,7 +223,7 @@ func controllerOf(object Object) string {
 // Kept returns the error for an object that is not deleted, with the command that deletes it.
 func Kept(object Object, reason string) *owned.Kept {
 	kind, name := kindOf(object), object.GetName()
-	command := "kubectl delete " + shell.Quote(strings.ToLower(kind.String())) + " " + shell.Quote(name)
+	command := "kubectl --context CONTEXT delete " + shell.Quote(strings.ToLower(kind.String())) + " " + shell.Quote(name)
 	if namespace := object.GetNamespace(); namespace != "" {
 		name, command = namespace+"/"+name, command+" --namespace "+shell.Quote(namespace)
 	}

@@ -47,7 +47,7 @@ func TestContentsThatKeepANamespace(t *testing.T) {
 			client := fake.NewSimpleClientset(namespace, set, c.object)
 			err := DeleteMarkedNamespace(t.Context(), client, "ns", testMarks)
 			if c.kept {
-				g.Expect(err).To(MatchError(HaveSuffix("kubectl delete namespace ns")))
+				g.Expect(err).To(MatchError(HaveSuffix("kubectl --context CONTEXT delete namespace ns")))
 				g.Expect(deletions(client)).To(BeEmpty())
 				return
 			}

@@ -100,7 +100,7 @@ func TestChangesThatKeepAnObject(t *testing.T) {
 					continue
 				}
 				g.Expect(err).To(MatchError(ContainSubstring(c.reason)))
-				g.Expect(err).To(MatchError(HaveSuffix("kubectl delete configmap c --namespace ns")))
+				g.Expect(err).To(MatchError(HaveSuffix("kubectl --context CONTEXT delete configmap c --namespace ns")))
 				g.Expect(deletions(client)).To(BeEmpty())
 			}
 		})

@@ -149,7 +149,7 @@ func TestBackupDoesNotOverwriteAnOperatorsSecret(t *testing.T) {
 	live := one(t, strings.Replace(secret, "%s", "a", 1))
 	resource, err := client.resource(live)
 	testutil.WantError(t, t.Name(), err, "")
-	testutil.WantError(t, t.Name(), backUpSecret(t.Context(), resource, live), "kubectl delete secret ca-set-aside")
+	testutil.WantError(t, t.Name(), backUpSecret(t.Context(), resource, live), "kubectl --context CONTEXT delete secret ca-set-aside")
 	testutil.WantError(t, t.Name(), deleteBackup(t.Context(), resource, "ca"), "")
 	if len(*writes) > 0 {
 		t.Errorf("wrote %q, want nothing", *writes)

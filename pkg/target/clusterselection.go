@@ -66,8 +66,8 @@ func (s ClusterSelection) String() string {
 	return strings.Join(s.Files(), string(os.PathListSeparator))
 }
 
-// Kubectl returns the start of a command for a namespace. It always names a context, because the current one may be
-// another cluster's when the user runs it. An unknown context becomes a placeholder.
+// Kubectl returns the start of a command for a namespace, or for the cluster if that is empty. It always names a context,
+// because the current one may be another cluster's when the user runs it. An unknown context becomes a placeholder.
 func (s ClusterSelection) Kubectl(namespace string) string {
 	command, name := "kubectl", s.Context
 	if files := filepath.SplitList(s.Kubeconfig); len(files) > 1 { // only the variable accepts a list
@@ -76,7 +76,11 @@ func (s ClusterSelection) Kubectl(namespace string) string {
 		config, _ := s.Loader().RawConfig() // connecting to the cluster reports the error
 		command, name = "kubectl --kubeconfig "+shell.Quote(s.Kubeconfig), cmp.Or(name, config.CurrentContext)
 	}
-	return command + " --context " + shell.Quote(cmp.Or(name, "CONTEXT")) + " -n " + namespace
+	command += " --context " + shell.Quote(cmp.Or(name, "CONTEXT"))
+	if namespace == "" {
+		return command
+	}
+	return command + " -n " + shell.Quote(namespace)
 }
 
 // Loader reads the files. Unlike kubectl, it does not fall back to localhost:8080 if they define no cluster.

@@ -21,4 +21,7 @@ func TestPrintedCommandsNameTheCluster(t *testing.T) {
 			t.Errorf("%+v: got %q, want %q", selection, got, want)
 		}
 	}
+	if got, want := (ClusterSelection{Kubeconfig: "/it's mine", Context: "c"}).Kubectl(""), `kubectl --kubeconfig '/it'\''s mine' --context c`; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

@@ -91,7 +91,7 @@ func TestCleanupKeepsAnObjectThatAnotherClientRecreated(t *testing.T) {
 	}
 	own, err := stillApplied(t.Context(), get, kube.Objects{configMap("own", "me 1"), configMap("other", "me 1")})
 	g.Expect(own).To(ConsistOf(live["own"]))
-	g.Expect(err).To(MatchError(ContainSubstring("kubectl delete configmap other")))
+	g.Expect(err).To(MatchError(ContainSubstring("kubectl --context CONTEXT delete configmap other")))
 }
 
 func TestLeftoverThatAnOperatorEditedIsKept(t *testing.T) {

@@ -50,8 +50,8 @@ var markerTests = map[string]decision{
 	"some keys lost":                       {and(lost, func(f *Facts) { f.KeyShares, f.LiveKeys = 2, 2 }), "sealed-rebuild", Rebuilding, Rebuild, []string{"2 of 5"}},
 	"enough shares, the claim open":        {and(lost, func(f *Facts) { f.KeyShares, f.LiveKeys = 4, 4 }), "sealed-rebuild", Rebuilding, Rebuild, []string{"4 of 5"}},
 	"all keys there, the claim open":       {and(lost, func(f *Facts) { f.KeyShares, f.LiveKeys, f.RootKey = 5, 6, true }), "sealed-rebuild", Rebuilding, Rebuild, nil},
-	"lost, and we may delete no pod":       {and(lost, func(f *Facts) { f.CanRestart = false }), "sealed-rebuild", Rebuilding, Rebuild, []string{"kubectl delete pod vault-0"}},
-	"lost, and deleting the pod fails":     {and(lost, func(f *Facts) { f.Restart = Trouble{"failing", "forbidden"} }), "sealed-rebuild", Rebuilding, Rebuild, []string{"forbidden", "kubectl delete pod vault-0"}},
+	"lost, and we may delete no pod":       {and(lost, func(f *Facts) { f.CanRestart = false }), "sealed-rebuild", Rebuilding, Rebuild, []string{"kubectl --context CONTEXT delete pod vault-0"}},
+	"lost, and deleting the pod fails":     {and(lost, func(f *Facts) { f.Restart = Trouble{"failing", "forbidden"} }), "sealed-rebuild", Rebuilding, Rebuild, []string{"forbidden", "kubectl --context CONTEXT delete pod vault-0"}},
 	"lost, and asking for it fails":        {and(lost, func(f *Facts) { f.Marking = Trouble{"failing", "read-only"} }), "sealed-rebuild", Rebuilding, Rebuild, []string{"read-only"}},
 	"a restore that was cut short":         {and(lost, func(f *Facts) { f.Fresh, f.ClaimDone = storage.Restore, true }), "sealed-rebuild", Rebuilding, Rebuild, []string{"restore was interrupted"}},
 	"keys lost, but no mark":               {and(lost, func(f *Facts) { f.Fresh, f.TooFew, f.Missing = "", true, []string{"vault-unseal-share-0"} }), "sealed-too-few-shares", Blocked, Unseal, []string{"never unsealed", "PVC"}},
@@ -73,8 +73,8 @@ var markerTests = map[string]decision{
 	"a restore that died before the end":   {and(lost, func(f *Facts) { f.Fresh, f.Loaded = "", true }), "sealed", KeysStored, Unseal, nil},
 
 	// A hold.
-	"held":                        {func(f *Facts) { f.Initialised, f.Held, f.Hold = true, true, "incident 7" }, "sealed-held", Held, None, []string{"incident 7", "kubectl annotate pod vault-0 vaultproof.dev/hold-"}},
-	"held, in a known namespace":  {func(f *Facts) { f.Initialised, f.Held, f.Namespace = true, true, "safe" }, "sealed-held", Held, None, []string{"kubectl -n safe annotate pod vault-0 vaultproof.dev/hold-"}},
+	"held":                        {func(f *Facts) { f.Initialised, f.Held, f.Hold = true, true, "incident 7" }, "sealed-held", Held, None, []string{"incident 7", "kubectl --context CONTEXT annotate pod vault-0 vaultproof.dev/hold-"}},
+	"held, in a known namespace":  {func(f *Facts) { f.Initialised, f.Held, f.Namespace = true, true, "safe" }, "sealed-held", Held, None, []string{"kubectl --context CONTEXT -n safe annotate pod vault-0 vaultproof.dev/hold-"}},
 	"held without a reason":       {func(f *Facts) { f.Initialised, f.Held = true, true }, "sealed-held", Held, None, []string{HoldAnnotation}},
 	"held, keys lost":             {and(lost, func(f *Facts) { f.Held = true }), "sealed-held", Held, None, nil},
 	"held, and keys in hand":      {and(lost, func(f *Facts) { f.Held, f.KeysInHand = true, true }), "keys-in-hand", Initialised, Keep, nil},

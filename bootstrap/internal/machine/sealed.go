@@ -60,11 +60,12 @@ func kubectl(verb string, f Facts) string {
 	return kubectlInNamespace(f) + " " + verb + " pod " + f.Pod
 }
 
+// kubectlInNamespace has a placeholder for the context, which a pod cannot know.
 func kubectlInNamespace(f Facts) string {
 	if f.Namespace == "" {
-		return "kubectl"
+		return "kubectl --context CONTEXT"
 	}
-	return "kubectl -n " + f.Namespace
+	return "kubectl --context CONTEXT -n " + f.Namespace
 }
 
 func claimText(f Facts) string {

@@ -235,5 +235,5 @@ func Command(namespace, pod string) string {
 	if namespace != "" {
 		pod = "-n " + namespace + " " + pod
 	}
-	return "kubectl exec " + pod + " -c bootstrap -- /usr/local/bin/bootstrap break-glass"
+	return "kubectl --context CONTEXT exec " + pod + " -c bootstrap -- /usr/local/bin/bootstrap break-glass"
 }

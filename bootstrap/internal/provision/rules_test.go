@@ -51,8 +51,8 @@ func TestHandoverOutlivesTheOthers(t *testing.T) {
 
 func TestCommand(t *testing.T) {
 	for want, c := range map[string][2]string{
-		"kubectl exec -n safe vault-1 -c bootstrap -- /usr/local/bin/bootstrap break-glass":           {"safe", "vault-1"},
-		"kubectl exec <pod of the active Vault> -c bootstrap -- /usr/local/bin/bootstrap break-glass": {"", ""},
+		"kubectl --context CONTEXT exec -n safe vault-1 -c bootstrap -- /usr/local/bin/bootstrap break-glass":           {"safe", "vault-1"},
+		"kubectl --context CONTEXT exec <pod of the active Vault> -c bootstrap -- /usr/local/bin/bootstrap break-glass": {"", ""},
 	} {
 		if got := Command(c[0], c[1]); got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -17,7 +17,7 @@ import (
 )
 
 // command is the command that warnings suggest.
-const command = "kubectl exec -n safe vault-1 -c bootstrap -- /usr/local/bin/bootstrap break-glass"
+const command = "kubectl --context CONTEXT exec -n safe vault-1 -c bootstrap -- /usr/local/bin/bootstrap break-glass"
 
 func keysOf(shares []string) ceremony.Shares {
 	return func(_ context.Context, n int) ([][]byte, error) {

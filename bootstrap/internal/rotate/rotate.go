@@ -202,5 +202,5 @@ func Command(namespace string) string {
 	if namespace != "" {
 		namespace = " -n " + namespace
 	}
-	return "kubectl exec" + namespace + " service/vault-active -c bootstrap -- /usr/local/bin/bootstrap rotate"
+	return "kubectl --context CONTEXT exec" + namespace + " service/vault-active -c bootstrap -- /usr/local/bin/bootstrap rotate"
 }

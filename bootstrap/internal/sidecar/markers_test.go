@@ -260,7 +260,7 @@ func TestPodDeletionFailureIsReported(t *testing.T) {
 	b.options.Self = b.pod
 	b.until("telling", func(_ *Sidecar, turn machine.Turn) bool {
 		text := turn.Decision.Text
-		return turn.Decision.Name == "sealed-rebuild" && strings.Contains(text, "may not delete") && strings.Contains(text, "kubectl delete pod vault-0")
+		return turn.Decision.Name == "sealed-rebuild" && strings.Contains(text, "may not delete") && strings.Contains(text, "kubectl --context CONTEXT delete pod vault-0")
 	})
 	if b.pod.deleted < 1 {
 		t.Error("deleting the pod was never tried")

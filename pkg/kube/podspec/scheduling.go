@@ -226,7 +226,7 @@ func (s *scheduler) refusal(node *corev1.Node, spec corev1.PodSpec) (reason, fix
 	}
 	cordoned := node.Spec.Unschedulable && (s.ownCordon == nil || !s.ownCordon(node))
 	if cordoned && !tolerates(corev1.Taint{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}) {
-		return "is cordoned", "finish its maintenance, and run `kubectl uncordon " + node.Name + "`"
+		return "is cordoned", "finish its maintenance, and run `kubectl --context CONTEXT uncordon " + node.Name + "`"
 	}
 	for _, taint := range node.Spec.Taints {
 		if taint.Effect != corev1.TaintEffectPreferNoSchedule && !slices.Contains(mirroredTaints, taint.Key) && !tolerates(taint) {

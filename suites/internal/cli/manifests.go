@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 )
@@ -103,7 +104,8 @@ func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlag
 	if _, missing := c.Env.Kubeconfig(); missing != nil {
 		return err // the cluster was not created
 	}
-	remove := fmt.Sprintf("kubectl --kubeconfig %s delete namespace -l %s=%s", s.Kubeconfig(), cluster.SandboxLabel, s.Namespace())
+	remove := fmt.Sprintf("%s delete namespace -l %s=%s", target.ClusterSelection{Kubeconfig: s.Kubeconfig()}.Kubectl(""),
+		cluster.SandboxLabel, s.Namespace())
 	if m.keep {
 		slog.Info("the sandbox is kept, and the cluster's egress stays closed", "target", s.TargetFile(), "remove", remove)
 		return err

@@ -31,7 +31,7 @@ issues its token.
 
 Without --chaos-mesh, failover and nightly inject no partition, zone loss or freeze, so they cannot certify Vault: their
 best verdict is chosen-passed.`,
-		Example: `  vaultproof setup audit -n vault --user alice@example.com | kubectl apply -f -
+		Example: `  vaultproof setup audit -n vault --user alice@example.com | kubectl --context production apply -f -
   vaultproof setup audit --policy | vault policy write vaultproof-audit -`,
 		Args: oneArg("job", "audit"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -124,7 +124,8 @@ func (k *Kind) startTenants(ctx context.Context, opts *conformance.Options) erro
 	}
 	if len(kept) > 0 {
 		return fmt.Errorf("the tenancy checks need the cluster's egress, which is closed for the sandbox of an earlier "+
-			"--manifests run: run `kubectl --kubeconfig %s delete namespace %s`", opts.Kubeconfig, strings.Join(kept, " "))
+			"--manifests run: run `%s delete namespace %s`",
+			target.ClusterSelection{Kubeconfig: opts.Kubeconfig}.Kubectl(""), strings.Join(kept, " "))
 	}
 	if err := k.Env.Tenants().Up(ctx); err != nil {
 		return err

@@ -128,7 +128,7 @@ func (s *site) killedDrainThenCordon(t *testing.T) {
 	if !s.isCordoned(t, node) {
 		t.Errorf("recover uncordoned node %s, which the operator had cordoned", node)
 	}
-	requireOutput(t, recovery, "kubectl uncordon "+node)
+	requireOutput(t, recovery, "kubectl --context CONTEXT uncordon "+node)
 	harness.Must(t, s.setCordon(t.Context(), node, false))
 }
 

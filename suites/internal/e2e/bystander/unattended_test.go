@@ -28,7 +28,7 @@ func (s *site) cordonedNode(t *testing.T) {
 	harness.Cleanup(t, func(ctx context.Context) error { return s.setCordon(ctx, node, false) })
 	harness.Must(t, s.setCordon(t.Context(), node, true))
 
-	fix := "kubectl uncordon " + node
+	fix := "kubectl --context CONTEXT uncordon " + node
 	requireOutput(t, s.certify(t, append(failoverWith("RES-01"), "--dry-run")...).Run(), fix)
 	run := s.certifyWithKeys(t, failoverWith("REH-01,RES-01")...).Run()
 	requireOutput(t, run, fix, "If the run is killed, restarted pods stay sealed")
