@@ -56,6 +56,7 @@ type rig struct {
 	// servers are Raft's node IDs. The prefix "-" marks a non-voter.
 	servers   []string
 	renew     http.HandlerFunc
+	role      http.HandlerFunc // nil for a sealed Vault
 	stepDowns atomic.Int32
 	stalled   atomic.Bool
 }
@@ -79,6 +80,10 @@ func newRig(t *testing.T) *rig {
 }
 
 func (r *rig) serveVault(out http.ResponseWriter, request *http.Request) {
+	if request.URL.Path == "/v1/sys/leader" && r.role != nil {
+		r.role(out, request)
+		return
+	}
 	switch request.URL.Path {
 	case "/v1/sys/storage/raft/configuration":
 		if r.stalled.Load() {

@@ -96,7 +96,7 @@ func (w *Watcher) watchLeader(ctx context.Context) {
 		switch {
 		case !e.conclusive:
 			healthy = 0
-			w.logInconclusive(e)
+			w.logUnconfirmed("", e)
 		case e.suspicious() || stopped || w.Board.Leadership().Degraded != "":
 			delay.Sleep(ctx, w.investigate(ctx, e.defect != "" || !e.suspicious()))
 			healthy, writes, testedAt = 0, 0, time.Now()
@@ -125,14 +125,13 @@ func (w *Watcher) investigate(ctx context.Context, testCommit bool) time.Duratio
 		}
 		e := w.examine(ctx, depth{blocks: thorough.blocks, peers: true, commit: testCommit})
 		checks.Wait()
-		if !e.conclusive {
-			w.logInconclusive(e)
+		w.logUnconfirmed(cause, e)
+		// On a busy node, Vault is sometimes late to report its role. One such examination restarts the confirmations but
+		// not the series, because a new series would first pause, and then repeat the checks.
+		if !e.conclusive && (cause == "" || !e.suspicious() || !w.active()) {
 			return 0
 		}
 		if !e.suspicious() {
-			if cause != "" {
-				w.logPostponed(cause, "the next examination did not confirm that")
-			}
 			w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded = "" })
 			return 0
 		}
@@ -162,16 +161,20 @@ func (w *Watcher) reportDegraded(d decision) {
 	w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded = why })
 }
 
-// logInconclusive explains why an examination that found a symptom does not count.
-func (w *Watcher) logInconclusive(e examination) {
-	cause := cmp.Or(string(e.defect), when(e.late, string(lateCommits)), when(e.lostByAll(1), string(unreachable)))
-	if cause != "" && w.active() {
-		w.logPostponed(symptom(cause), e.doubt)
+// logUnconfirmed explains why an examination does not count toward a move. previous is the symptom of the one before.
+func (w *Watcher) logUnconfirmed(previous symptom, e examination) {
+	cause := cmp.Or(string(previous), string(e.defect), when(e.late, string(lateCommits)),
+		when(e.lostByAll(1), string(unreachable)))
+	found := facts{examinations: []examination{e}}.diagnose(1)
+	reason := cmp.Or(
+		e.doubt,
+		when(found == "" && e.defect != "" && w.TakesSnapshot(), "no commit is tested during a snapshot"),
+		when(found == "" && e.defect != "", "no commit was late"),
+		when(previous != "" && found != previous, "the next examination did not confirm that"),
+	)
+	if cause != "" && reason != "" && w.active() {
+		w.logOnce(w.Log.Info, "postponing a move of the leadership", cause+", but "+reason)
 	}
-}
-
-func (w *Watcher) logPostponed(cause symptom, reason string) {
-	w.logOnce(w.Log.Info, "postponing a move of the leadership", fmt.Sprintf("%s, but %s", cause, reason))
 }
 
 // logOnce limits the log, because the obstacle can change with every examination.
