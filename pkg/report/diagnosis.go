@@ -13,11 +13,19 @@ import (
 type Diagnosis struct {
 	End time.Time `json:"end"`
 	// Summary states where the time went. It is empty unless the trial was slow or failed.
-	Summary string    `json:"summary,omitempty"`
-	Loads   []Loading `json:"loads,omitempty"`
+	Summary string `json:"summary,omitempty"`
+	// Decision is nil unless a sidecar started the failover.
+	Decision *Decision `json:"decision,omitempty"`
+	Loads    []Loading `json:"loads,omitempty"`
 	// Lines are redacted, and ordered by importance. Omitted counts those that exceeded the size limit.
 	Lines   []LogLine `json:"lines,omitempty"`
 	Omitted int       `json:"omitted,omitempty"`
+}
+
+// Decision is when the sidecar of a pod moved the leadership, in milliseconds after the injection.
+type Decision struct {
+	Pod  string  `json:"pod"`
+	AtMS float64 `json:"atMs"`
 }
 
 // Loading is a period in which a new leader loaded its mounts and other state, in milliseconds after the injection.

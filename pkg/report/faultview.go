@@ -175,6 +175,9 @@ func faultViewOf(f Fault, scale float64) faultView {
 	if len(f.intervals()) > 0 {
 		v.Figures = append(v.Figures, fact{"outage began", span(f.sinceInjection(f.intervals()[0].Start))})
 	}
+	if decision := f.diagnosis().Decision; decision != nil {
+		v.Figures = append(v.Figures, fact{"sidecar decided", span(decision.AtMS)})
+	}
 	for _, p := range f.Phases.list() {
 		if p.MS != nil {
 			v.Figures = append(v.Figures, fact{p.Name, span(*p.MS)})

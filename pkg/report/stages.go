@@ -13,7 +13,9 @@ import (
 type Stage string
 
 // The stages, in their usual order. StageTakeover is the election and the loading, if the run could not separate them.
+// StageDecision lasts until a sidecar moves the leadership away from a degraded pod.
 const (
+	StageDecision Stage = "decision"
 	StageElection Stage = "election"
 	StageLoading  Stage = "loading"
 	StageTakeover Stage = "takeover"
@@ -37,8 +39,12 @@ func (f Fault) periods() (all []period) {
 			all, now = append(all, period{stage, *ms - now}), *ms
 		}
 	}
+	if d.Decision != nil {
+		until(StageDecision, &d.Decision.AtMS)
+	}
+	began := now
 	for _, load := range d.Loads {
-		if served := f.Phases.FirstWrite; served != nil && now > 0 && load.FromMS > *served {
+		if served := f.Phases.FirstWrite; served != nil && now > began && load.FromMS > *served {
 			break // a later failover is part of the recovery
 		}
 		until(StageElection, &load.FromMS)
@@ -111,7 +117,7 @@ func (f Fault) LongestStage() (longest Stage, text string) {
 	}
 	var parts []string
 	failover := 0.0
-	for _, stage := range []Stage{StageElection, StageLoading, StageTakeover, StageRouting} {
+	for _, stage := range []Stage{StageDecision, StageElection, StageLoading, StageTakeover, StageRouting} {
 		failover += total[stage]
 		if shares[stage] > 0 && f.OutageMS > 0 {
 			parts = append(parts, string(stage)+" "+span(shares[stage]))
@@ -134,6 +140,8 @@ func (f Fault) LongestStage() (longest Stage, text string) {
 func (f Fault) describeStage(stage Stage, took, entire string) string {
 	leader, loads := cmp.Or(f.Successor, "the new leader"), f.diagnosis().Loads
 	switch {
+	case stage == StageDecision:
+		return "The sidecar of " + f.Diagnosis.Decision.Pod + " took " + took + " to decide on a failover"
 	case stage == StageElection:
 		return "Vault took " + took + " to elect a leader"
 	case stage == StageLoading && len(loads) > 1:

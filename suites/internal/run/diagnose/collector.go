@@ -32,7 +32,7 @@ type Collector struct {
 	oomKills []report.OOMKill
 }
 
-// AddLine keeps a line of a container's log, unless it is an audit record.
+// AddLine keeps a line of a container's log, unless it is an audit record or part of a stack trace.
 func (c *Collector) AddLine(pod, container string, at time.Time, line []byte) {
 	e, ok := parseLine(line)
 	if !ok {
@@ -128,5 +128,22 @@ func (c *Collector) between(from, to time.Time) (entries []entry, complete bool)
 		}
 	}
 	slices.SortStableFunc(entries, byTime)
+	markQuits(entries)
 	return entries, from.After(c.dropped)
+}
+
+// markQuits turns the exit that follows each SIGQUIT into a stop. Its exit code is that of a crash.
+func markQuits(entries []entry) {
+	for _, signal := range entries {
+		if signal.kind != quit {
+			continue
+		}
+		since := signal.At.Add(-time.Second) // an exit has whole seconds
+		next := slices.IndexFunc(entries, func(e entry) bool {
+			return e.Source == signal.Source && (e.kind == crashed || e.kind == stopped) && e.At.After(since)
+		})
+		if next >= 0 && entries[next].kind == crashed {
+			entries[next].kind, entries[next].Text = stopped, entries[next].Text+", because it was stopped with SIGQUIT"
+		}
+	}
 }

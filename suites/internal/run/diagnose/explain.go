@@ -40,6 +40,7 @@ func (c *Collector) Explain(f *report.Fault, t Trial) {
 		if len(f.Diagnosis.Loads) == 0 {
 			f.Diagnosis.Loads = sampledLoads(f, t.Events, t.End)
 		}
+		f.Diagnosis.Decision = loggedDecision(f, entries)
 		describe(f, entries, t)
 	}
 	f.Diagnosis.Lines = fit(f.Diagnosis, min(trialBytes, runBytes/max(t.Of, 1)))
@@ -52,7 +53,7 @@ func describe(f *report.Fault, entries []entry, t Trial) {
 		f.ElectionMS, f.LoadingMS = new(max(0, d.Loads[0].FromMS)), new(d.Loads[i].ToMS-d.Loads[i].FromMS)
 	}
 	stage, sentence := f.LongestStage()
-	rankEntries(entries, stage)
+	rankEntries(entries, stage, f.Phases.Elected != nil)
 	t.Redact.learn(entries)
 	entries = fold(entries)
 	slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Compare(b.weight, a.weight) })
@@ -63,6 +64,9 @@ func describe(f *report.Fault, entries []entry, t Trial) {
 		if entries[0].Similar > 0 {
 			sentence += " (" + strconv.Itoa(entries[0].Similar+1) + " times)"
 		}
+	}
+	if i := slices.IndexFunc(entries, func(e entry) bool { return e.kind == moved }); i >= 0 && d.Decision != nil {
+		sentence += "; the sidecar logged: " + entries[i].Text
 	}
 	labelDenied := func(e entry) bool { return e.pod == f.Successor && registrationDenied.MatchString(e.Text) }
 	if stage == report.StageRouting && slices.ContainsFunc(entries, labelDenied) {
@@ -86,6 +90,7 @@ const (
 	milestoneWeight
 	relevantWeight // to the longest stage
 	causeWeight
+	decisionWeight
 	crashWeight
 	oomWeight
 )
@@ -98,7 +103,7 @@ var (
 	registrationDenied = regexp.MustCompile(`service_registration.*statuscode: 403`)
 )
 
-func rankEntries(entries []entry, longest report.Stage) {
+func rankEntries(entries []entry, longest report.Stage, elected bool) {
 	takeover := longest == report.StageElection || longest == report.StageLoading
 	for i := range entries {
 		switch e := &entries[i]; {
@@ -106,7 +111,10 @@ func rankEntries(entries []entry, longest report.Stage) {
 			e.weight = oomWeight
 		case e.kind == crashed:
 			e.weight = crashWeight
-		case e.kind == problem && causeWords.MatchString(e.Text):
+		case e.kind == moved:
+			e.weight = decisionWeight
+		case e.kind == problem && causeWords.MatchString(e.Text),
+			e.kind == postponed && (longest == report.StageDecision || !elected):
 			e.weight = causeWeight
 		case e.kind >= lockAcquired && e.kind != setupStarted && takeover,
 			e.kind == problem && !takeover && !peerWords.MatchString(e.Text),

@@ -20,20 +20,23 @@ const maxRawLength, maxLength = 1200, 400
 type kind int
 
 const (
-	ordinary kind = iota
-	notice        // a normal event, or a step of Vault's start or of an election
-	problem       // a warning or an error
+	ordinary  kind = iota
+	notice         // a normal event, or a step of Vault's start or of an election
+	problem        // a warning or an error
+	quit           // the Go runtime's response to SIGQUIT
+	postponed      // why the sidecar does not move the leadership
 	stopped
 	crashed
 	oomKilled
 	// The remaining kinds are the milestones of a takeover.
+	moved // by the sidecar
 	lockAcquired
 	setupStarted
 	setupComplete
 	leadershipLost
 )
 
-// messages are parts of the log messages of Vault and OpenBao. The first match counts.
+// messages are parts of the log messages of Vault, OpenBao and the sidecar. The first match counts.
 var messages = []struct {
 	text string
 	kind kind
@@ -43,6 +46,9 @@ var messages = []struct {
 	{"core: post-unseal setup complete", setupComplete},
 	{"core: post-unseal setup failed", leadershipLost},
 	{"core: leadership lost", leadershipLost},
+	{"moving leadership away from", moved},
+	{"postponing a move of the leadership", postponed}, {"the active Vault is degraded", postponed},
+	{"SIGQUIT: quit", quit},
 	{"[WARN", problem}, {"[ERROR", problem}, {"core: ", notice}, {"raft: e", notice},
 }
 
@@ -75,14 +81,21 @@ var (
 	logValues  = regexp.MustCompile(` \w+=.*|\d+`)
 	logNumbers = regexp.MustCompile(`\d+`)
 	errorWords = regexp.MustCompile(`(?i)\b(?:errors?|invalid|fatal|panic|failed|cannot|unable|denied)\b`)
+	// stackLine matches what the Go runtime prints after a panic or SIGQUIT: goroutines, calls, files and registers.
+	stackLine = regexp.MustCompile(`^(?:goroutine \d+ .*:|created by \S+.*|\S+\([0-9a-fx?{},._ ]*\)|\S+(?:\.go|\.s|>):\d+(?: \S*0x\w+)*|` +
+		`\.\.\..* frames elided\.\.\.|PC=0x.*|\w{2,6} +0x[0-9a-f]+|-----)$`)
 )
 
-// parseLine reads a line in Vault's text or JSON format, or any other text. It rejects empty lines and audit records.
+// parseLine reads a line in Vault's text or JSON format, or any other text. It rejects empty lines, audit records and
+// stack traces.
 func parseLine(line []byte) (e entry, ok bool) {
 	if slices.ContainsFunc(auditMarks, func(mark string) bool { return bytes.Contains(line, []byte(mark)) }) {
 		return e, false
 	}
 	e.Text = shorten(strings.TrimSpace(ownTime.ReplaceAllString(asText(line), "")), maxRawLength)
+	if stackLine.MatchString(e.Text) {
+		return e, false
+	}
 	if !strings.HasPrefix(e.Text, "[INFO") && errorWords.MatchString(e.Text) {
 		e.kind = problem
 	}
@@ -93,7 +106,7 @@ func parseLine(line []byte) (e entry, ok bool) {
 		}
 	}
 	variable := logValues
-	if e.kind == problem { // the cause is often in a value
+	if e.kind == problem || e.kind == postponed { // the cause is often in a value
 		variable = logNumbers
 	}
 	e.pattern = variable.ReplaceAllString(e.Text, "")

@@ -10,6 +10,22 @@ import (
 
 func msAfter(start, at time.Time) float64 { return float64(at.Sub(start).Milliseconds()) }
 
+// loggedDecision finds the move of the leadership that caused the first election.
+func loggedDecision(f *report.Fault, entries []entry) *report.Decision {
+	i := slices.IndexFunc(entries, func(e entry) bool { return e.kind == moved && e.At.After(f.InjectedAt) })
+	if i < 0 {
+		return nil
+	}
+	elected, at := f.Phases.Elected, msAfter(f.InjectedAt, entries[i].At)
+	if len(f.Diagnosis.Loads) > 0 {
+		elected = &f.Diagnosis.Loads[0].FromMS
+	}
+	if elected != nil && *elected < at {
+		return nil
+	}
+	return &report.Decision{Pod: entries[i].pod, AtMS: at}
+}
+
 // loggedLoads finds each period between a pod's election and the end of its setup.
 func loggedLoads(f *report.Fault, entries []entry, end time.Time) (loads []report.Loading) {
 	start := lockAcquired
