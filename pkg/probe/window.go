@@ -37,6 +37,8 @@ type Window struct {
 	// Failed counts the operations due in the window that failed or took longer than Patience. Succeeded counts the
 	// others.
 	Failed, Succeeded int
+	// Slow counts those of Failed that succeeded, but too late.
+	Slow int
 	// FirstError is the error of the first failed operation.
 	FirstError string
 	// Served is the time between the outages that [Total] combined. It is not part of the length.
@@ -53,6 +55,15 @@ func (w Window) Length() time.Duration { return w.End.Sub(w.Start) - w.Served }
 
 // MS is the length in milliseconds, 0 for no outage.
 func (w Window) MS() float64 { return float64(w.Length()) / float64(time.Millisecond) }
+
+// Describe states what the clients observed. Like a report's table, it does not count a slow operation as failed.
+func (w Window) Describe() string {
+	text := fmt.Sprintf("%d operations failed", w.Failed-w.Slow)
+	if w.Slow > 0 {
+		text += fmt.Sprintf(" and %d more took over %s", w.Slow, Patience)
+	}
+	return text + ", first error: " + w.FirstError
+}
 
 // operation is a parsed operation event.
 type operation struct {
@@ -127,6 +138,9 @@ func Outages(events []timeline.Event, from, to time.Time) []Window {
 					w.FirstError = describe(op)
 				}
 				w.Failed++
+				if op.event.OK {
+					w.Slow++
+				}
 			}
 		}
 		windows = append(windows, w)
@@ -182,7 +196,7 @@ func Total(windows []Window) Window {
 		default:
 			sum.Served += w.Start.Sub(sum.End) + w.Served
 			sum.End, sum.Open, sum.CutShort = w.End, w.Open, sum.CutShort || w.CutShort
-			sum.Failed, sum.Succeeded = sum.Failed+w.Failed, sum.Succeeded+w.Succeeded
+			sum.Failed, sum.Slow, sum.Succeeded = sum.Failed+w.Failed, sum.Slow+w.Slow, sum.Succeeded+w.Succeeded
 		}
 	}
 	return sum

@@ -219,3 +219,15 @@ func Only(events []timeline.Event, subject string) []timeline.Event {
 	}
 	return picked
 }
+
+func TestAnOutageCountsFailedOperationsAsTheReportDoes(t *testing.T) {
+	var events []timeline.Event
+	for i, ok := range []bool{false, false, true} {
+		events = append(events, timeline.Event{At: at(float64(i)), Kind: timeline.Operation, Subject: "write", Detail: "EOF", OK: ok, LatencyMS: 1500})
+	}
+	requests := Measure(events, at(0), at(10000))
+	got := Total(Outages(events, at(0), at(10000))).Describe()
+	if requests.Total-requests.OK != 2 || got != "2 operations failed and 1 more took over 1s, first error: write: EOF" {
+		t.Errorf("%d requests failed, and the outage has %q", requests.Total-requests.OK, got)
+	}
+}

@@ -90,9 +90,9 @@ func withinBudget(results []Result, budget time.Duration) error {
 	if worst.Outage.Length() <= budget {
 		return nil
 	}
-	return fmt.Errorf("after %s (%s of %s), an outage began at %s and lasted %s, budget %s; %d operations failed, first error: %s%s%s",
+	return fmt.Errorf("after %s (%s of %s), an outage began at %s and lasted %s, budget %s; %s%s%s",
 		worst.ID, worst.Kind, worst.Target, Clock(worst.Outage.Start), worst.lasted(), budget,
-		worst.Outage.Failed, worst.Outage.FirstError, describeMilestones(worst.Phases), worst.slowRecoveryHint())
+		worst.Outage.Describe(), describeMilestones(worst.Phases), worst.slowRecoveryHint())
 }
 
 // Ended returns an error if requests were still failing at the end of the trial.

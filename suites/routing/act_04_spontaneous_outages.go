@@ -86,6 +86,6 @@ func checkUnprovokedOutage(w probe.Window, budget time.Duration) error {
 		return nil
 	}
 	return fmt.Errorf("no fault was being injected, but an outage began at %s and lasted %s, budget %s; "+
-		"%d operations failed, first error: %s; check Vault's logs for that period",
-		trial.Clock(w.Start), trial.Round(w.Length()), budget, w.Failed, w.FirstError)
+		"%s; check Vault's logs for that period",
+		trial.Clock(w.Start), trial.Round(w.Length()), budget, w.Describe())
 }
