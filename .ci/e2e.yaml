@@ -430,6 +430,7 @@
     - {estimate: 4, run: TestKilledRunLeavesNoFault}
     - {estimate: 4.7, run: TestHeldZoneLossFiresItsAlert}
     - {estimate: 1.5, run: TestExpressionEndsTheFault}
+    - {estimate: 2, run: TestInterruptKeepsTheOverrunAndEvaluatesTheWrites}
     - {estimate: 1, run: (TestDeletedRuleFailsTheRun|TestUnreachablePrometheusIsInconclusive)}
 
 - name: degraded

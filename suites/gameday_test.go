@@ -18,9 +18,9 @@ func TestNamedFaultsReplaceTheOthers(t *testing.T) {
 		g.Expect(ids).To(ConsistOf("REH-01", "RES-13"), shape)
 	}
 	g.Expect(run.Selected(conformance.Options{Profile: "failover", GameDay: day})).To(ContainElement("RES-10"))
-	day.ExpectAlerts = []string{"Always", "zone-loss=Unreachable"}
-	g.Expect(day.AlertsOf("zone-loss")).To(ConsistOf("Always", "Unreachable"))
-	g.Expect(day.AlertsOf("stalled-disk")).To(ConsistOf("Always"))
+	day.ExpectAlerts = []string{`Always{namespace="shop"}`, "zone-loss=Unreachable"}
+	g.Expect(day.AlertsOf("zone-loss")).To(ConsistOf(`Always{namespace="shop"}`, "Unreachable"))
+	g.Expect(day.AlertsOf("stalled-disk")).To(ConsistOf(`Always{namespace="shop"}`))
 }
 
 func TestMistakesInAGameDay(t *testing.T) {
@@ -34,6 +34,9 @@ func TestMistakesInAGameDay(t *testing.T) {
 		"excludes RES-13":          {GameDay: conformance.GameDay{Faults: zone}, RunChecks: []string{"RES-*", "!RES-13"}},
 		"smoke injects no fault":   {GameDay: conformance.GameDay{Faults: zone}, Profile: "smoke"},
 		"--stop-if requires":       {StopIf: "up == 0"},
+		"invalid alert A{a=b}":     {GameDay: conformance.GameDay{Faults: zone, ExpectAlerts: []string{"A{a=b}"}}},
+		"-token-file requires":     {PrometheusTokenFile: "token"},
+		"has no usable token":      {Prometheus: "http://localhost:9090", PrometheusTokenFile: "absent"},
 		"--prometheus must be":     {Prometheus: "localhost:9090"},
 	} {
 		_, err := run.Selected(o)

@@ -1,8 +1,9 @@
 package conformance
 
 import (
-	"strings"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 )
 
 // GameDay selects faults by name, and the alerts that they must cause. RES-13 injects them instead of its random walk.
@@ -11,18 +12,17 @@ type GameDay struct {
 	Faults []string
 	// Hold is how long each of them lasts, unless it is instantaneous. Zero means 20 seconds.
 	Hold time.Duration
-	// ExpectAlerts must fire: ALERT during each of the faults, and FAULT=ALERT during that one.
+	// ExpectAlerts must fire: ALERT during each of the faults, and FAULT=ALERT during that one. An alert of another
+	// namespace than Vault's needs a label matcher, as in CheckoutErrors{namespace="shop"}.
 	ExpectAlerts []string
 }
 
-// AlertsOf returns the names of the alerts that a fault must cause.
+// AlertsOf returns the alerts that a fault must cause.
 func (g GameDay) AlertsOf(fault string) (names []string) {
 	for _, entry := range g.ExpectAlerts {
-		only, name, limited := strings.Cut(entry, "=")
-		if !limited {
-			names = append(names, entry)
-		} else if strings.TrimSpace(only) == fault {
-			names = append(names, strings.TrimSpace(name))
+		only, name, limited := alerts.CutFault(entry)
+		if !limited || only == fault {
+			names = append(names, name)
 		}
 	}
 	return names

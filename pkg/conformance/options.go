@@ -67,6 +67,8 @@ type CheckOptions struct {
 	// Prometheus is the URL of a Prometheus, whose alerts the report shows for each fault. StopIf is a PromQL expression
 	// that halts the run when it returns a series.
 	Prometheus, StopIf string
+	// PrometheusTokenFile is the path of a file with a bearer token for Prometheus.
+	PrometheusTokenFile string
 	// ViaIngress sends the load through the Ingress, Gateway or Route in front of Vault, instead of its Service.
 	ViaIngress bool
 	// Outside is an external HOST:PORT that other pods can reach and Vault's pods must not. The one in the

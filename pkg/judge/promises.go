@@ -22,13 +22,13 @@ func Promises(events []timeline.Event, j *Judgement) []report.Promise {
 		events = events[:end+1]
 	}
 	routing, _ := Routing(events)
-	all := []report.Promise{routing, withUnsealerDefects(Reunseal(events), events), Custody(events), durability}
+	all := []report.Promise{routing, withUnsealerDefects(Reunseal(events), events), Custody(events)}
 	for i, p := range all {
 		if p.Status == report.Held && !complete {
 			all[i].Status, all[i].Text = report.NotVerified, "the run did not finish"
 		}
 	}
-	return all
+	return append(all, durability) // the gaps of the history show whether it is complete
 }
 
 // Pending reports whether routing or re-unseal is undecided at the end of a record because a bound has not expired.

@@ -83,6 +83,8 @@ func TestWritesNeedAFaultAndACompleteHistory(t *testing.T) {
 	incomplete := Judgement{Promises: complete.Promises, Gaps: []string{"too little traffic"}}
 	faulted := newRecord().at(5, timeline.Fault, "RES-01#1", "injected").until(10)
 	wantPromise(t, writes(faulted, &complete), report.Held, "none of 12 acknowledged writes was lost")
+	stopped := append(slices.Clone(faulted[:len(faulted)-1]), timeline.Event{Kind: timeline.End, Value: "stopped early"})
+	wantPromise(t, Promises(stopped, &complete)[3], report.Held, "none of 12 acknowledged writes was lost")
 	wantPromise(t, writes(faulted, &incomplete), report.NotVerified, "too little traffic")
 	wantPromise(t, writes(faulted, nil), report.NotVerified, "did not evaluate")
 	wantPromise(t, writes(newRecord().until(10), &complete), report.NotVerified, "no fault")

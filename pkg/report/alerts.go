@@ -43,11 +43,11 @@ func (a *Alerts) Lines() (lines []string) {
 		return nil
 	}
 	for _, alert := range a.Fired {
-		end := "did not resolve"
-		if alert.Resolved {
-			end = "resolved"
+		line := fmt.Sprintf("%s fired after %s", alert, span(alert.AfterMS))
+		if alert.Resolved { // the run does not wait for that
+			line += ", and resolved"
 		}
-		lines = append(lines, fmt.Sprintf("%s fired after %s, and %s", alert, span(alert.AfterMS), end))
+		lines = append(lines, line)
 	}
 	if a.Incomplete != "" {
 		lines = append(lines, "alerts may be missing: "+a.Incomplete)

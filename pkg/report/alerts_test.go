@@ -16,7 +16,7 @@ func TestAlertsStayText(t *testing.T) {
 	g.Expect(writeHTML(&page, r, nil)).To(Succeed())
 	g.Expect(writeMarkdown(&markdown, r)).To(Succeed())
 	for _, text := range []string{page.String(), markdown.String(), summaryOf(t, r)} {
-		g.Expect(words(text)).To(ContainSubstring("did not resolve"))
+		g.Expect(words(text)).To(ContainSubstring("fired after"))
 		g.Expect(text).NotTo(ContainSubstring("\x1b[2J"))
 		g.Expect(text).NotTo(ContainSubstring("\n# c"))
 	}

@@ -210,9 +210,11 @@ func leadOf(r *Report, t tally, e explanation) string {
 		return "The checks that ran passed, but the profile requires others too."
 	case Infrastructure:
 		return "A problem with the cluster, the configuration or vaultproof itself prevented a verdict on Vault."
-	default:
-		return "No finding prevents certification, but the evidence is incomplete."
 	}
+	if r.Interrupted != "" {
+		return "The run stopped early, so it may have missed findings."
+	}
+	return "No finding prevents certification, but the evidence is incomplete."
 }
 
 func factsOf(r *Report) []fact {

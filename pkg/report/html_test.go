@@ -430,3 +430,11 @@ func TestPageZoomsInBrowser(t *testing.T) {
 		}
 	}
 }
+
+func TestAnInterruptedRunDoesNotClaimToHaveNoFinding(t *testing.T) {
+	r := &Report{Interrupted: "Ctrl-C"}
+	Judge(r, nil)
+	if lead := pageOf(r, nil).Lead; lead != "The run stopped early, so it may have missed findings." {
+		t.Errorf("the page leads with %q", lead)
+	}
+}

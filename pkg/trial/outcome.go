@@ -57,7 +57,7 @@ func (t *checkTrial) measure(ctx context.Context, o inject.Outcome) {
 }
 
 // conclude reports a measured trial, and returns its result. faultErr is the error of the witness or of Plan.Hold.
-func (t *checkTrial) conclude(o inject.Outcome, faultErr error) error {
+func (t *checkTrial) conclude(ctx context.Context, o inject.Outcome, faultErr error) error {
 	r, res := t.r, t.res
 	expired := r.Traffic.Expired(res.End)
 	slow := onlySlow(res, func(from time.Time) string { return overload(r, from, res.End) })
@@ -80,7 +80,7 @@ func (t *checkTrial) conclude(o inject.Outcome, faultErr error) error {
 		return err
 	}
 	res.Outage = provenOutage(res, r.Traffic.RateDuring(o.Span), r.Traffic.Expired)
-	return orOverrun(r, err, []Result{res}, t.plan.Outage)
+	return onCluster(r).endedEarly(ctx, err, res, t.plan.Outage)
 }
 
 // undoFailed returns the result of a trial whose fault could not be undone. A failure during the fault still counts.

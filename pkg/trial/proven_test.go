@@ -143,3 +143,41 @@ func TestNoRecoveryStaysAFailureAfterALaterInterruption(t *testing.T) {
 		}
 	}
 }
+
+func TestOverrunOfTheLastStepSurvivesAnInterruptDuringItsEvaluation(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	trials := simulatedRunner(simulatedCase(1), func(context.Context, int) (Result, error) { return outage(39 * time.Second), nil })
+	proven := recordProven(&trials)
+	plan := func(schedule.Step) Plan { return Plan{Outage: 15 * time.Second} }
+	_, err := trials.follow(ctx, []schedule.Step{{N: 1}}, plan, func(schedule.Step, Result) error {
+		cancel()
+		return trials.r.Inconclusive("%w", ctx.Err())
+	})
+	if !conformance.IsFailure(err) || !*proven {
+		t.Errorf("proven is %t (%v), want a proven failure", *proven, err)
+	}
+}
+
+func TestOverrunOfAnInterruptedTrialIsProven(t *testing.T) {
+	for name, c := range map[string]struct {
+		recorded   time.Duration
+		lost, want bool
+	}{
+		"over budget":   {recorded: 39 * time.Second, want: true},
+		"within budget": {recorded: 14 * time.Second},
+		"lost cluster":  {recorded: 39 * time.Second, lost: true},
+	} {
+		trials := simulatedRunner(simulatedCase(1), nil)
+		proven := recordProven(&trials)
+		trials.reach = func(ctx context.Context) error { return ctx.Err() }
+		if c.lost {
+			trials.reach = clusterLost
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		err := trials.endedEarly(ctx, trials.r.Inconclusive("%w", ctx.Err()), outage(c.recorded), 15*time.Second)
+		if err == nil || *proven != c.want {
+			t.Errorf("%s: proven is %t (%v), want %t and an error", name, *proven, err, c.want)
+		}
+	}
+}

@@ -88,6 +88,15 @@ func (t runner) keepOverrun(results []Result, budget time.Duration) {
 	}
 }
 
+// endedEarly returns the result of a trial that ended with an error. res has only its recorded outage, which a
+// cancellation cannot explain, although a lost cluster can.
+func (t runner) endedEarly(ctx context.Context, err error, res Result, budget time.Duration) error {
+	if ctx.Err() != nil && budget > 0 {
+		t.keepFailure(context.WithoutCancel(ctx), heldToBudget(t.r, []Result{res}, budget, 0))
+	}
+	return orOverrun(t.r, err, []Result{res}, budget)
+}
+
 // collect is repeat without regard to the plan's budget.
 func (t runner) collect(ctx context.Context, p Plan, evaluate func(Result) error) ([]Result, error) {
 	var results []Result

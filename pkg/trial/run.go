@@ -49,7 +49,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	}
 	noteDisruptionEnd(r, t.res.ID, outcome.Span.End)
 	t.measure(ctx, outcome)
-	return t.res, t.conclude(outcome, faultErr)
+	return t.res, t.conclude(ctx, outcome, faultErr)
 }
 
 // checkTrial connects the engine to a check and its report.

@@ -74,9 +74,13 @@ func (t runner) follow(
 	for name, ms := range spread(f.Results) {
 		t.r.Measure(name, ms)
 	}
-	if err != nil && !errors.Is(err, errFollowed) {
-		t.keepOverrun(budgeted, budget)
-		return f, orOverrun(t.r, JoinErrors(append(errs, err)), budgeted, budget)
+	if err == nil || errors.Is(err, errFollowed) {
+		err = summarizeTrials(errs, len(f.Results)+len(f.LeftOut))
+	} else {
+		err = JoinErrors(append(errs, err))
 	}
-	return f, orOverrun(t.r, summarizeTrials(errs, len(f.Results)+len(f.LeftOut)), budgeted, budget)
+	if err != nil {
+		t.keepOverrun(budgeted, budget)
+	}
+	return f, orOverrun(t.r, err, budgeted, budget)
 }

@@ -32,8 +32,10 @@ var _ = conformance.Explain(res13, alertNotFired)
 // injectNamedFaults runs a game day. Unlike a walk, it cannot pass without one of its faults.
 func injectNamedFaults(ctx context.Context, r *conformance.Case) error {
 	var steps []schedule.Step
+	expected := map[string][]alerts.Selector{}
 	for i, name := range r.GameDay.Faults {
-		err := r.Alerts.RequireRules(ctx, r.GameDay.AlertsOf(name))
+		expected[name] = conformance.Observe(alerts.Select(r.Target.Namespace, r.GameDay.AlertsOf(name)))
+		err := r.Alerts.RequireRules(ctx, expected[name])
 		if err != nil {
 			return alertResult(r, name, err)
 		}
@@ -44,16 +46,17 @@ func injectNamedFaults(ctx context.Context, r *conformance.Case) error {
 		steps = append(steps, step)
 	}
 	plan := func(s schedule.Step) trial.Plan {
-		r.Alerts.AwaitQuiet(ctx, r.GameDay.AlertsOf(s.Kind))
+		r.Alerts.AwaitQuiet(ctx, expected[s.Kind], func(step string) { r.By("%s", step) })
 		return planNamedFault(r, s)
 	}
 	followed, err := trial.Follow(ctx, r, steps, plan, func(s schedule.Step, res trial.Result) error {
-		if r.Alerts != nil {
-			r.By("%s: waiting for the alerts to resolve", res.ID)
-		}
 		fired := r.Alerts.During(ctx, res.At, res.Undone)
-		alertErr := alertResult(r, s.Kind, alerts.Expect(fired, r.GameDay.AlertsOf(s.Kind)))
-		return trial.JoinErrors([]error{evaluateNamedFault(r, s, res), alertErr})
+		alertErr := alertResult(r, s.Kind, alerts.Expect(fired, expected[s.Kind]))
+		err := trial.JoinErrors([]error{evaluateNamedFault(r, s, res), alertErr})
+		if err != nil && ctx.Err() != nil { // it rests only on the record, so a cancellation cannot have caused it
+			_ = r.Proven(fmt.Errorf("%s: %w", s, err))
+		}
+		return err
 	})
 	if len(followed.LeftOut) > 0 {
 		err = trial.JoinErrors([]error{err, r.Inconclusive("a fault of --faults did not run: %s", skipReasons(followed.LeftOut))})

@@ -23,8 +23,10 @@ func TestEveryNamedFaultExists(t *testing.T) {
 
 func TestOnlyAMissingAlertIsAFailure(t *testing.T) {
 	g := NewWithT(t)
+	expected, err := alerts.Select("vault", []string{"A"})
+	g.Expect(err).NotTo(HaveOccurred())
 	result := func(seen report.Alerts) error {
-		return alertResult(&conformance.Case{}, "zone-loss", alerts.Expect(&seen, []string{"A"}))
+		return alertResult(&conformance.Case{}, "zone-loss", alerts.Expect(&seen, expected))
 	}
 	g.Expect(result(report.Alerts{Fired: []report.Alert{{Name: "A"}}})).To(Succeed())
 	g.Expect(result(report.Alerts{})).To(Satisfy(conformance.IsFailure))

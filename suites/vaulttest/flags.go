@@ -108,7 +108,7 @@ func optionsOf(opts conformance.Options) Options {
 		Kubeconfig: opts.Kubeconfig, Context: opts.Context, Namespace: opts.Namespace, TargetFile: opts.TargetFile,
 		TokenFile: opts.TokenFile, TokenFromEnv: opts.TokenFromEnv, Registry: opts.Registry, Artifacts: opts.Artifacts,
 		Yes: opts.Yes, RestartOnlyPod: opts.RestartOnlyPod, Accepted: opts.Accepted,
-		Prometheus: opts.Prometheus, StopIf: opts.StopIf,
+		Prometheus: opts.Prometheus, PrometheusTokenFile: opts.PrometheusTokenFile, StopIf: opts.StopIf,
 	}.withFlags()
 }
 

@@ -30,7 +30,8 @@ type Scenario struct {
 	// During is called once the fault is in effect, for example to start a pod. Its context ends with the fault. It may
 	// continue after that, as [Vault.Apply] does for a pod that waits for Vault.
 	During func(context.Context)
-	// ExpectAlerts names the alerts of Options.Prometheus that must begin and fire during the fault.
+	// ExpectAlerts names the alerts of Options.Prometheus that must begin and fire during the fault. An alert of another
+	// namespace than Vault's needs a label matcher, as in `CheckoutErrors{namespace="shop"}`.
 	ExpectAlerts []string
 }
 
@@ -79,10 +80,14 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) map[string]Result {
 	if len(s.ExpectAlerts) > 0 && v.run.Prometheus == "" {
 		t.Fatalf("injecting a fault: Scenario.ExpectAlerts requires Options.Prometheus")
 	}
+	expected, err := alerts.Select(v.Target.Namespace, s.ExpectAlerts)
+	if err != nil {
+		t.Fatalf("injecting a fault: Scenario.ExpectAlerts: %v", err)
+	}
 	if len(apps) == 0 {
 		apps = Apps{"": nil}
 	}
-	results := v.measure(t, &measurement{Scenario: s, calls: apps, interval: callInterval})
+	results := v.measure(t, &measurement{Scenario: s, calls: apps, interval: callInterval, expected: expected})
 	var promises []report.Promise
 	var fired *report.Alerts
 	for _, name := range slices.Sorted(maps.Keys(results)) {
@@ -96,7 +101,7 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) map[string]Result {
 	for _, line := range fired.Lines() {
 		t.Logf("%s", line)
 	}
-	err := alerts.Expect(fired, s.ExpectAlerts)
+	err = alerts.Expect(fired, expected)
 	if err != nil {
 		t.Errorf("%v", err)
 	}
@@ -152,6 +157,7 @@ func (v *Vault) measure(t T, m *measurement) (results map[string]Result) {
 		results, err = m.run(ctx, func(ctx context.Context) (_ faultLoad, err error) {
 			prober, err = v.startProber(ctx, t)
 			if err == nil {
+				prober.AwaitQuiet(ctx, m.expected)
 				m.observer = v.startObserver(ctx, m.subjects)
 				v.usage.observer.Store(m.observer)
 			}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -45,6 +46,7 @@ type measurement struct {
 	tolerant        bool               // failing and refusal replace an error
 	observer        *observer          // set before the fault
 	unreachable     *atomic.Bool
+	expected        []alerts.Selector // of ExpectAlerts
 	isApplication   func(corev1.Pod) bool
 	redact          func(string) string // if set, the evidence has the applications' logs
 

@@ -68,6 +68,8 @@ type Options struct {
 	// StopIf is a PromQL expression that ends the fault, and fails the test, when it returns a series. Tests that share a
 	// Vault use the values of the one that started it.
 	Prometheus, StopIf string
+	// PrometheusTokenFile is the path of a file with a bearer token for Prometheus.
+	PrometheusTokenFile string
 }
 
 func (o Options) selection() target.ClusterSelection {
@@ -84,6 +86,7 @@ func (o Options) contextName() string {
 
 func (o Options) validate() error {
 	onKind := !o.selection().IsUserCluster()
+	prometheusErr := alerts.Server{Address: o.Prometheus, TokenFile: o.PrometheusTokenFile}.Check()
 	switch existing := !onKind && o.Stack == ""; {
 	case onKind && o.Stack != "":
 		return errors.New("Options.Stack is for your own cluster: set Context or Kubeconfig, or use Patches to try its patches on kind")
@@ -105,8 +108,10 @@ func (o Options) validate() error {
 		return errors.New("Options.Settings apply only to the hardened stack: use kind without Manifests, or set Stack")
 	case o.StopIf != "" && o.Prometheus == "":
 		return errors.New("Options.StopIf requires Options.Prometheus")
-	case o.Prometheus != "" && alerts.CheckAddress(o.Prometheus) != nil:
-		return fmt.Errorf("Options.Prometheus %w", alerts.CheckAddress(o.Prometheus))
+	case o.PrometheusTokenFile != "" && o.Prometheus == "":
+		return errors.New("Options.PrometheusTokenFile requires Options.Prometheus")
+	case o.Prometheus != "" && prometheusErr != nil:
+		return fmt.Errorf("Options.Prometheus %w", prometheusErr)
 	case o.RecoveryTimeout < 0 || o.RecoveryTimeout > maxRecoveryTimeout:
 		return fmt.Errorf("Options.RecoveryTimeout is %s: set a positive value of at most %s", o.RecoveryTimeout, maxRecoveryTimeout)
 	}

@@ -114,6 +114,7 @@ func start(ctx context.Context, opts Options) (*Vault, error) {
 func (v *Vault) setUp(ctx context.Context) (err error) {
 	o := v.opts
 	v.run.Accepted, v.run.Prometheus, v.run.StopIf = o.Accepted, o.Prometheus, o.StopIf
+	v.run.PrometheusTokenFile = o.PrometheusTokenFile
 	v.run.Artifacts, err = filepath.Abs(cmp.Or(o.Artifacts, v.run.Artifacts))
 	if err != nil {
 		return err
@@ -299,7 +300,7 @@ func (v *Vault) faultOptions() measure.Options {
 		TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv,
 		Disposable: v.kind != nil || v.run.TestNamespace != "", Yes: v.run.Yes, RestartOnlyPod: v.run.RestartOnlyPod,
 		Artifacts: v.run.Artifacts, Power: v.clients.Power,
-		Accepted: v.run.Accepted, Prometheus: v.run.Prometheus, StopIf: v.run.StopIf,
+		Accepted: v.run.Accepted, Prometheus: v.run.Prometheus, PrometheusTokenFile: v.run.PrometheusTokenFile, StopIf: v.run.StopIf,
 	}
 }
 

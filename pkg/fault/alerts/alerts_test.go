@@ -13,6 +13,8 @@ import (
 	"github.com/onsi/gomega"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // scripted has alerts that are pending, firing and resolved at the given seconds after its start.
@@ -40,6 +42,13 @@ func (s scripted) Alerts(context.Context) (result v1.AlertsResult, err error) {
 	return result, nil
 }
 
+func selected(t *testing.T, texts ...string) []Selector {
+	t.Helper()
+	selectors, err := Select("vault", texts)
+	gomega.NewWithT(t).Expect(err).NotTo(gomega.HaveOccurred())
+	return selectors
+}
+
 // duringFault watches a fault that lasts from 10.5 s to 70.5 s.
 func duringFault(t *testing.T, s scripted) (w *Watch, from, to time.Time) {
 	s.start = time.Now()
@@ -56,23 +65,56 @@ func TestOnlyAlertsThatBeginDuringTheFaultCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := gomega.NewWithT(t)
 		w, from, to := duringFault(t, scripted{downFrom: 999, alerts: map[model.LabelValue][3]float64{
-			"Resolves": {20, 40, 100}, "Stays": {30, 50, 999}, "Firing": {0, 0, 999}, "Pending": {5, 30, 80},
+			"Resolves": {20, 40, 60}, "Stays": {30, 50, 999}, "Firing": {0, 0, 999}, "Pending": {5, 30, 80},
 			"Past": {0, 0, 5}, "Late": {60, 90, 100},
 		}})
 		got := w.During(t.Context(), from, to)
+		g.Expect(time.Since(to)).To(gomega.BeNumerically("<=", pollInterval), "it must not wait for an alert to resolve")
 		g.Expect(got.Lines()).To(gomega.HaveExactElements(
 			gomega.MatchRegexp(`^Resolves{pod="vault-0"} fired after (29|30).*, and resolved$`),
-			gomega.MatchRegexp(`^Stays{pod="vault-0"} fired after (39|40).*, and did not resolve$`)))
-		g.Expect(Expect(got, []string{"Resolves", "Stays"})).To(gomega.Succeed())
+			gomega.MatchRegexp(`^Stays{pod="vault-0"} fired after (39|40)[.0-9]* s$`)))
+		g.Expect(Expect(got, selected(t, "Resolves", "Stays"))).To(gomega.Succeed())
 		for _, name := range []string{"Past", "Late", "Unknown"} {
-			g.Expect(Expect(got, []string{"Firing", name})).To(gomega.MatchError(ErrNotFired), name)
+			g.Expect(Expect(got, selected(t, "Firing", name))).To(gomega.MatchError(ErrNotFired), name)
 		}
 		for _, name := range []string{"Firing", "Pending"} {
-			err := Expect(got, []string{name})
+			err := Expect(got, selected(t, name))
 			g.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("proves nothing")))
 			g.Expect(err).NotTo(gomega.MatchError(ErrNotFired))
 		}
 	})
+}
+
+func TestAnAlertOfAnotherNamespaceCountsOnlyIfItIsNamed(t *testing.T) {
+	g := gomega.NewWithT(t)
+	in := func(namespace string) []report.Alert {
+		return []report.Alert{{Name: "Vault-Down", Labels: map[string]string{"namespace": namespace, "cluster": "eu"}}}
+	}
+	for _, c := range []struct {
+		expected, namespace string
+		counts              bool
+	}{
+		{"Vault-Down", "vault", true},
+		{"Vault-Down", "", true},
+		{"Vault-Down", "vault-prod", false},
+		{`Vault-Down{namespace="shop"}`, "shop", true},
+		{`Vault-Down{namespace="shop"}`, "vault", false},
+		{`Vault-Down {namespace=~"shop|web", cluster='eu'}`, "web", true},
+		{`Vault-Down{cluster="eu"}`, "shop", false},
+		{`Vault-Down{cluster="us"}`, "vault", false},
+	} {
+		want := gomega.MatchError(ErrNotFired)
+		if c.counts {
+			want = gomega.Succeed()
+		}
+		g.Expect(Expect(&report.Alerts{Fired: in(c.namespace)}, selected(t, c.expected))).To(want, "%+v", c)
+	}
+	plain := selected(t, "Vault-Down")
+	g.Expect(Expect(&report.Alerts{Fired: in("shop")}, plain)).To(gomega.MatchError(gomega.ContainSubstring(`Vault-Down{namespace="shop"}`)))
+	g.Expect(Expect(&report.Alerts{Earlier: in("shop")}, plain)).To(gomega.MatchError(ErrNotFired))
+	for _, invalid := range []string{`A{namespace=shop}`, `A{namespace="shop"`, `{namespace="shop"}`, `A{a=~"("}`} {
+		g.Expect(Select("vault", []string{invalid})).Error().To(gomega.MatchError(gomega.ContainSubstring(invalid)))
+	}
 }
 
 func TestAFaultWaitsUntilItsAlertHasResolved(t *testing.T) {
@@ -81,7 +123,8 @@ func TestAFaultWaitsUntilItsAlertHasResolved(t *testing.T) {
 		w := &Watch{api: s}
 		w.start(t.Context())
 		defer w.Close()
-		w.AwaitQuiet(t.Context(), []string{"Down"})
+		w.AwaitQuiet(t.Context(), selected(t, `Other{namespace="shop"}`), func(step string) { t.Error(step) })
+		w.AwaitQuiet(t.Context(), selected(t, "Down"), func(string) {})
 		gomega.NewWithT(t).Expect(time.Since(s.start)).To(gomega.BeNumerically("~", 20*time.Second, pollInterval))
 	})
 }
@@ -91,7 +134,7 @@ func TestLostPrometheusStopsTheRunAndProvesNothing(t *testing.T) {
 		g := gomega.NewWithT(t)
 		w, from, to := duringFault(t, scripted{downFrom: 30})
 		g.Expect(w.Err()).To(gomega.MatchError(gomega.ContainSubstring("connection refused")))
-		err := Expect(w.During(t.Context(), from, to), []string{"Any"})
+		err := Expect(w.During(t.Context(), from, to), selected(t, "Any"))
 		g.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("cannot tell")))
 		g.Expect(err).NotTo(gomega.MatchError(ErrNotFired))
 	})
@@ -99,16 +142,23 @@ func TestLostPrometheusStopsTheRunAndProvesNothing(t *testing.T) {
 
 func TestStopExpression(t *testing.T) {
 	for result, want := range map[string]gomega.OmegaMatcher{
-		`"vector","result":[]`:                              gomega.Succeed(),
-		`"vector","result":[{"metric":{},"value":[1,"0"]}]`: gomega.MatchError(gomega.ContainSubstring("is true")),
-		`"scalar","result":[1,"0"]`:                         gomega.Succeed(),
-		`"scalar","result":[1,"1"]`:                         gomega.MatchError(gomega.ContainSubstring("is true")),
-		`"matrix","result":[]`:                              gomega.MatchError(gomega.ContainSubstring("instant vector")),
+		`"vector","result":[]`:                                                  gomega.Succeed(),
+		`"vector","result":[{"metric":{},"value":[1,"0"]}]`:                     gomega.MatchError(gomega.ContainSubstring("is true")),
+		`"scalar","result":[1,"0"]`:                                             gomega.Succeed(),
+		`"scalar","result":[1,"1"]`:                                             gomega.MatchError(gomega.ContainSubstring("is true")),
+		`"vector","result":[]},"warnings":["no store for zone-a"],"x":{`:        gomega.MatchError(gomega.ContainSubstring("may be partial")),
+		`"vector","result":[]},"warnings":["PromQL info: not a counter"],"x":{`: gomega.Succeed(),
+		`"scalar","result":[1,"1"]},"warnings":["no store for zone-a"],"x":{`:   gomega.MatchError(gomega.ContainSubstring("is true")),
+		`"matrix","result":[]`:                                                  gomega.MatchError(gomega.ContainSubstring("instant vector")),
 	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = w.Write([]byte(`{"status":"success","data":{"alerts":[],"resultType":` + result + `}}`))
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			response := noAlerts
+			if r.FormValue("query") != "" {
+				response = `{"status":"success","data":{"resultType":` + result + `}}`
+			}
+			_, _ = w.Write([]byte(response))
 		}))
-		w := Start(t.Context(), server.URL, "up == 0")
+		w := Start(t.Context(), Server{Address: server.URL}, "up == 0")
 		w.Close()
 		server.Close()
 		gomega.NewWithT(t).Expect(w.Err()).To(want, result)
@@ -119,9 +169,9 @@ func TestErrorsOmitCredentials(t *testing.T) {
 	g := gomega.NewWithT(t)
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer server.Close()
-	w := Start(t.Context(), strings.Replace(server.URL, "//", "//secret:secret@", 1)+"/secret?token=secret", "")
+	w := Start(t.Context(), Server{Address: strings.Replace(server.URL, "//", "//secret:secret@", 1) + "/secret?token=secret"}, "")
 	w.Close()
-	for _, err := range []error{w.Err(), CheckAddress("http://user:secret/@host"), CheckAddress("user:secret@host")} {
+	for _, err := range []error{w.Err(), Server{Address: "http://user:secret/@host"}.Check(), Server{Address: "user:secret@host"}.Check()} {
 		g.Expect(err).To(gomega.MatchError(gomega.Not(gomega.ContainSubstring("secret"))))
 	}
 }

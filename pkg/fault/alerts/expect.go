@@ -9,7 +9,6 @@ import (
 	"time"
 
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
-	"github.com/prometheus/common/model"
 
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -21,40 +20,50 @@ const resolveTimeout = 2 * time.Minute
 // ErrNotFired marks the errors of this package that are failures. Any other error is inconclusive.
 var ErrNotFired = errors.New("an expected alert did not fire")
 
-// During returns the alerts of a fault that lasted from one time to another. It first waits for them to resolve, until
-// ctx ends or two minutes after the fault.
+// During returns the alerts of a fault that lasted from one time to another. It waits for the first poll after the fault,
+// but not for the alerts to resolve.
 func (w *Watch) During(ctx context.Context, from, to time.Time) *report.Alerts {
 	if w == nil {
 		return nil
 	}
 	for {
 		alerts, current := w.during(from, to)
-		open := slices.ContainsFunc(alerts.Fired, func(a report.Alert) bool { return !a.Resolved })
-		if current && !open || w.Err() != nil || time.Since(to) > resolveTimeout || timeline.Sleep(ctx, pollInterval) != nil {
+		if current || w.Err() != nil || time.Since(to) > longestGap+pollTimeout || timeline.Sleep(ctx, pollInterval) != nil {
 			return alerts
 		}
 	}
 }
 
-// AwaitQuiet waits up to two minutes while one of the named alerts is pending or firing, as it can be after an earlier
-// restart. It would prove nothing about the next fault.
-func (w *Watch) AwaitQuiet(ctx context.Context, names []string) {
-	for start := time.Now(); len(names) > 0 && w.Err() == nil && w.isActive(names) && time.Since(start) < resolveTimeout; {
+// AwaitQuiet waits up to two minutes while an expected alert is pending or firing, as it can be after an earlier fault.
+// It would prove nothing about the next one. announce receives the step if there is a wait.
+func (w *Watch) AwaitQuiet(ctx context.Context, expected []Selector, announce func(step string)) {
+	name := w.firstActive(expected)
+	if name == "" {
+		return
+	}
+	announce(fmt.Sprintf("waiting up to %s for alert %s to resolve, because the next fault expects it", resolveTimeout, name))
+	for start := time.Now(); w.Err() == nil && w.firstActive(expected) != "" && time.Since(start) < resolveTimeout; {
 		if timeline.Sleep(ctx, pollInterval) != nil {
 			return
 		}
 	}
 }
 
-func (w *Watch) isActive(names []string) bool {
+// firstActive returns an expected alert that is pending or firing, or "".
+func (w *Watch) firstActive(expected []Selector) string {
+	if w == nil {
+		return ""
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, e := range w.active {
-		if slices.Contains(names, string(e.labels[model.AlertNameLabel])) {
-			return true
+	for _, s := range expected {
+		for _, e := range w.active {
+			if s.matches(e.alert()) {
+				return s.text
+			}
 		}
 	}
-	return false
+	return ""
 }
 
 // during also reports whether Prometheus has answered since the end of the fault.
@@ -63,12 +72,7 @@ func (w *Watch) during(from, to time.Time) (_ *report.Alerts, current bool) {
 	defer w.mu.Unlock()
 	alerts := &report.Alerts{}
 	for _, e := range w.episodes {
-		alert := report.Alert{Name: string(e.labels[model.AlertNameLabel]), Labels: map[string]string{}, Resolved: !e.ended.IsZero()}
-		for name, value := range e.labels {
-			alert.Labels[string(name)] = string(value)
-		}
-		delete(alert.Labels, model.AlertNameLabel)
-		switch {
+		switch alert := e.alert(); {
 		case alert.Resolved && e.ended.Before(from):
 		case e.began.Before(from):
 			alerts.Earlier = append(alerts.Earlier, alert)
@@ -88,8 +92,8 @@ func (w *Watch) during(from, to time.Time) (_ *report.Alerts, current bool) {
 }
 
 // RequireRules returns ErrNotFired if Prometheus has no rule for one of the alerts. That needs no outage to find out.
-func (w *Watch) RequireRules(ctx context.Context, names []string) error {
-	if len(names) == 0 {
+func (w *Watch) RequireRules(ctx context.Context, expected []Selector) error {
+	if len(expected) == 0 {
 		return nil
 	}
 	if w == nil {
@@ -105,7 +109,10 @@ func (w *Watch) RequireRules(ctx context.Context, names []string) error {
 	if err != nil {
 		return queryError(err)
 	}
-	missing := slices.Clone(names)
+	var missing []string
+	for _, s := range expected {
+		missing = append(missing, s.name)
+	}
 	for _, group := range result.Groups {
 		for _, rule := range group.Rules {
 			alerting, _ := rule.(v1.AlertingRule)
@@ -118,21 +125,19 @@ func (w *Watch) RequireRules(ctx context.Context, names []string) error {
 	return nil
 }
 
-// Expect returns an error unless each of the named alerts fired during a fault. It ignores their labels, because an
-// application's alert has another namespace than Vault.
-func Expect(alerts *report.Alerts, names []string) (inconclusive error) {
+// Expect returns an error unless each of the expected alerts fired during a fault.
+func Expect(alerts *report.Alerts, expected []Selector) (inconclusive error) {
 	var missing []string
-	for _, name := range names {
-		named := func(a report.Alert) bool { return a.Name == name }
+	for _, s := range expected {
 		switch {
-		case slices.ContainsFunc(alerts.Fired, named):
+		case slices.ContainsFunc(alerts.Fired, s.matches):
 		case alerts.Incomplete != "":
-			inconclusive = fmt.Errorf("cannot tell whether alert %s fired: %s", name, alerts.Incomplete)
-		case slices.ContainsFunc(alerts.Earlier, named):
+			inconclusive = fmt.Errorf("cannot tell whether alert %s fired: %s", s.text, alerts.Incomplete)
+		case slices.ContainsFunc(alerts.Earlier, s.matches):
 			inconclusive = fmt.Errorf("alert %s was pending or firing before the fault, so it proves nothing: "+
-				"repeat the run when it has resolved", name)
+				"repeat the run when it has resolved", s.text)
 		default:
-			missing = append(missing, name)
+			missing = append(missing, s.describeMissing(alerts.Fired))
 		}
 	}
 	if len(missing) > 0 {

@@ -6,16 +6,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 const (
@@ -43,26 +42,26 @@ type episode struct {
 	began, fired, ended time.Time
 }
 
-// CheckAddress validates the address of a Prometheus. Its error omits the address, which may contain credentials.
-func CheckAddress(address string) error {
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return errors.New("must be a URL such as http://localhost:9090, with any user and password percent-encoded")
+// alert returns the episode for a report.
+func (e *episode) alert() report.Alert {
+	alert := report.Alert{Name: string(e.labels[model.AlertNameLabel]), Labels: map[string]string{}, Resolved: !e.ended.IsZero()}
+	for name, value := range e.labels {
+		alert.Labels[string(name)] = string(value)
 	}
-	return nil
+	delete(alert.Labels, model.AlertNameLabel)
+	return alert
 }
 
-// Start watches the Prometheus at address until Close is called, or returns nil if address is empty. stopIf is an
-// optional PromQL expression. If the first poll fails, so does [Watch.Err].
-func Start(ctx context.Context, address, stopIf string) *Watch {
-	if address == "" {
+// Start watches a server until Close is called, or returns nil if it has no address. stopIf is an optional PromQL
+// expression. If the first poll fails, so does [Watch.Err].
+func Start(ctx context.Context, server Server, stopIf string) *Watch {
+	if server.Address == "" {
 		return nil
 	}
 	w := &Watch{stopIf: stopIf, close: func() {}}
-	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	client, err := api.NewClient(api.Config{Address: address, Client: &http.Client{CheckRedirect: noRedirect}})
+	client, err := newClient(server)
 	if err != nil {
-		w.err = fmt.Errorf("the address of Prometheus %w", CheckAddress(address))
+		w.err = fmt.Errorf("the address of Prometheus %w", err)
 		return w
 	}
 	w.api = v1.NewAPI(client)
@@ -122,20 +121,21 @@ func (w *Watch) poll(ctx context.Context) {
 	}
 }
 
-// evaluate reports whether the expression returns a series, as an alerting rule does, or a scalar other than 0.
+// evaluate reports whether the expression returns a series, as an alerting rule does, or a scalar other than 0. A
+// partial result also has an error, because it cannot show that the expression is false.
 func (w *Watch) evaluate(ctx context.Context) (bool, error) {
 	if w.stopIf == "" {
 		return false, nil
 	}
-	value, _, _, err := w.api.Query(ctx, w.stopIf, time.Time{})
+	value, warnings, _, err := w.api.Query(ctx, w.stopIf, time.Time{})
 	if err != nil {
 		return false, fmt.Errorf("evaluating the stop expression: %w", err)
 	}
 	switch value := value.(type) {
 	case model.Vector:
-		return len(value) > 0, nil
+		return len(value) > 0, checkComplete(warnings)
 	case *model.Scalar:
-		return value.Value != 0, nil
+		return value.Value != 0, checkComplete(warnings)
 	}
 	return false, errors.New("the stop expression must return an instant vector, as in up == 0")
 }

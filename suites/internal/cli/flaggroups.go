@@ -21,7 +21,7 @@ var flagGroups = []struct{ title, names string }{
 	{"Target flags", "target token-file break-glass cluster-name custody-endpoint"},
 	{"Upgrade flags", "changes test-pod check-only certify test-command snapshot from-snapshot force pod-timeout timeout allow-seal-access seal-address seal-secret"},
 	{"Check and fault flags", "list run-checks faults hold profiles fault trials seed load walk unseal replace-volume renew-certificate restart-only-pod test-logins via-ingress proofs"},
-	{"Alert flags", "prometheus expect-alerts stop-if"},
+	{"Alert flags", "prometheus prometheus-token-file expect-alerts stop-if"},
 	{"Verdict flags", "accepted write-accepted budgets outage baseline require-promises fail-on-slowdown trend-since"},
 	{"Report flags", "artifacts keep json junit evidence key metrics-file pushgateway webhook"},
 	{"Manifest flags", "manifests base chart release allow-privileged keep-sandbox"},

@@ -36,6 +36,8 @@ const (
 	longestLoad = 12 * time.Hour
 	// finalTimeout bounds reading back all writes after the clients have stopped.
 	finalTimeout = time.Minute
+	// lastRecoveryTimeout is how long Vault may take to become healthy after an interrupt.
+	lastRecoveryTimeout = 20 * time.Second
 	// stopTimeout bounds fetching the clients' last results.
 	stopTimeout = 30 * time.Second
 	// undoTimeout bounds each cleanup step.
@@ -252,11 +254,12 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 		defer l.log.Append(timeline.Event{Kind: timeline.End})
 		return l.observer.Stop(reading)
 	})
-	final, finalErr := l.clients.Final(reading)
+	final, finalErr := l.readFinal(reading)
 	if finalErr != nil {
 		finalErr = fmt.Errorf("cannot determine whether acknowledged writes were lost: %w", finalErr)
 	}
-	// Let all events reach the timeline.
+	// Let all events reach the timeline. The final state would contradict a history without its last writes.
+	ctx = context.WithoutCancel(ctx)
 	flowErr := l.clients.Flow(ctx, probe.Lag)
 	result := Result{From: l.started, To: ended, Injections: slices.Clone(l.injections)}
 	result.measure(l.log.Since(l.started))
@@ -270,6 +273,23 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 	result.Promises = l.promises(ctx, ops, final)
 	l.handle.keepViolations(result)
 	return result, errors.Join(finalErr, flowErr, result.enough(l.clients.Rate()), cleanupErr)
+}
+
+// readFinal reads back all writes, even after an interrupt. Vault may then still be recovering, and a former leader could
+// return old data.
+func (l *Load) readFinal(ctx context.Context) (history.Final, error) {
+	if ctx.Err() == nil {
+		return l.clients.Final(ctx)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalTimeout)
+	defer cancel()
+	recovery, cancel := context.WithTimeout(ctx, lastRecoveryTimeout)
+	defer cancel()
+	_, err := l.vault.WaitHealthy(recovery)
+	if err != nil {
+		return history.Final{}, err
+	}
+	return l.clients.Final(ctx)
 }
 
 // Faults returns the environment whose journal is undone when the load stops.

@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -29,6 +30,23 @@ func TestLostWritesAreReported(t *testing.T) {
 		again, err := l.Stop(t.Context())
 		if err != nil || len(again.Lost) != 1 {
 			t.Errorf("second call: %s (%v), want the same", again, err)
+		}
+	})
+}
+
+func TestAnInterruptedLoadStillFindsALostWrite(t *testing.T) {
+	under(t, func(t *testing.T, l *Load, s *simulated) {
+		s.lose = true
+		err := l.clients.Flow(t.Context(), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.down = []time.Time{time.Now(), time.Now().Add(5 * time.Second)} // it recovers from the fault that was undone
+		interrupted, cancel := context.WithCancel(t.Context())
+		cancel()
+		result, _ := l.Stop(interrupted)
+		if len(result.Lost) != 1 {
+			t.Errorf("%s, want one write lost", result)
 		}
 	})
 }

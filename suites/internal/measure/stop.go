@@ -3,6 +3,7 @@ package measure
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
@@ -17,7 +18,7 @@ import (
 // startGuard evaluates the stop conditions until the load is cleaned up.
 func (l *Load) startGuard(ctx context.Context, v *Vault, claim *fault.Claim) {
 	l.handle = v
-	l.alerts = alerts.Start(ctx, v.opts.Prometheus, v.opts.StopIf)
+	l.alerts = alerts.Start(ctx, alerts.Server{Address: v.opts.Prometheus, TokenFile: v.opts.PrometheusTokenFile}, v.opts.StopIf)
 	opts := inject.GuardOptions{Vault: v.Target, Env: l.faults, Claim: claim, Log: l.log, StopIf: l.alerts.Err}
 	if !v.opts.Disposable {
 		opts.Promises = &inject.Promises{History: func() []history.Op { return l.clients.AppendHistory(nil) }}
@@ -31,6 +32,11 @@ func (l *Load) startGuard(ctx context.Context, v *Vault, claim *fault.Claim) {
 	l.guard = inject.StartGuard(ctx, opts)
 	l.watchBetweenFaults = l.guard.AllowDeletions() // a test may start a load to observe its own restarts
 	l.later(func(context.Context) error { l.guard.Close(); l.alerts.Close(); return nil })
+}
+
+// AwaitQuiet waits for the alerts that the next fault is expected to cause, if they are still pending or firing.
+func (l *Load) AwaitQuiet(ctx context.Context, expected []alerts.Selector) {
+	l.alerts.AwaitQuiet(ctx, expected, func(step string) { slog.Info(step) })
 }
 
 // keep makes a stop apply to the later loads on this Vault. Each load looks for a halt itself, so that it can be lifted.

@@ -45,8 +45,8 @@ type Options struct {
 	// Accepted is the path of a file of accepted findings, for the restart preconditions; see report.Acceptance.
 	Accepted string
 
-	// Prometheus and StopIf are those of conformance.Options.
-	Prometheus, StopIf string
+	// Prometheus, PrometheusTokenFile and StopIf are those of conformance.Options.
+	Prometheus, PrometheusTokenFile, StopIf string
 
 	// Yes confirms the faults in advance; see [Vault.Confirm].
 	Yes bool

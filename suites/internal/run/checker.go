@@ -96,8 +96,20 @@ func (ck *checker) supervise(ctx ginkgo.SpecContext, c registered, prepare prepa
 	case result := <-ended:
 		return result
 	case <-time.After(ck.stopTimeout):
+		if c.Kind == conformance.Chaos {
+			go ck.keepLateFailure(ended)
+		}
 		stuck := r.Inconclusive("the check was canceled (%w) and did not stop within %s", context.Cause(ctx), ck.stopTimeout)
 		return evaluation(r).Result(evaluation(r).Conclude(stuck), time.Since(started))
+	}
+}
+
+// keepLateFailure keeps what an abandoned check has proven. It may only have been slow to undo its fault, which the run
+// waits for before it writes the report.
+func (ck *checker) keepLateFailure(ended <-chan report.Check) {
+	result := <-ended
+	if result.Status == report.Failed {
+		ck.results.store(result)
 	}
 }
 

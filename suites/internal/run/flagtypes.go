@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -42,11 +43,14 @@ func boolFlag(field *bool, name, usage string) *runFlag {
 	}}
 }
 
+// listItem matches the text between two commas. A comma in braces, as in a PromQL selector, separates nothing.
+var listItem = regexp.MustCompile(`(?:\{(?:"(?:\\.|[^"\\])*"|[^}])*\}|[^,])+`)
+
 // listFlag is a comma-separated list.
 func listFlag(field *[]string, name, usage string) *runFlag {
 	return &runFlag{name: name, usage: usage, kind: "strings", text: strings.Join(*field, ","), parse: func(text string) error {
 		*field = nil
-		for item := range strings.SplitSeq(text, ",") {
+		for _, item := range listItem.FindAllString(text, -1) {
 			item = strings.TrimSpace(item)
 			if item != "" {
 				*field = append(*field, item)

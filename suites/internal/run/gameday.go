@@ -29,9 +29,13 @@ func checkGameDay(o conformance.Options) error {
 		}
 	}
 	for _, entry := range day.ExpectAlerts {
-		only, name, limited := strings.Cut(entry, "=")
-		if limited && (name == "" || !slices.Contains(day.Faults, strings.TrimSpace(only))) {
+		only, name, limited := alerts.CutFault(entry)
+		if limited && (name == "" || !slices.Contains(day.Faults, only)) {
 			return fmt.Errorf("--expect-alerts %q: write ALERT, or FAULT=ALERT with a fault of --faults", entry)
+		}
+		_, err := alerts.Select(o.Namespace, []string{name})
+		if err != nil {
+			return fmt.Errorf("--expect-alerts: %w", err)
 		}
 	}
 	switch held := heldFaults(day); {
@@ -45,14 +49,20 @@ func checkGameDay(o conformance.Options) error {
 		return errors.New("--expect-alerts requires --faults and --prometheus")
 	case o.StopIf != "" && o.Prometheus == "":
 		return errors.New("--stop-if requires --prometheus")
+	case o.PrometheusTokenFile != "" && o.Prometheus == "":
+		return errors.New("--prometheus-token-file requires --prometheus")
 	case o.Prometheus == "":
 		return nil
 	}
-	err := alerts.CheckAddress(o.Prometheus)
+	err := prometheusOf(o).Check()
 	if err != nil {
 		return fmt.Errorf("--prometheus %w", err)
 	}
 	return nil
+}
+
+func prometheusOf(o conformance.Options) alerts.Server {
+	return alerts.Server{Address: o.Prometheus, TokenFile: o.PrometheusTokenFile}
 }
 
 func heldFaults(day conformance.GameDay) (count int) {
@@ -111,11 +121,6 @@ func describeGameDay(day conformance.GameDay) string {
 // addAlerts ends the watch of Prometheus, and gives each fault its alerts.
 func (rn *runner) addAlerts(ctx context.Context, faults []report.Fault) {
 	defer rn.vault.alerts.Close()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if rn.results.interrupted != "" { // do not wait for the alerts to resolve
-		cancel()
-	}
 	for i, f := range faults {
 		end := f.RecoveredAt
 		if end.IsZero() {

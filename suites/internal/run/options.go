@@ -70,8 +70,10 @@ func flagsOf(o *conformance.Options) []*runFlag {
 		durationFlag(&o.GameDay.Hold, 0, longestWalk, "hold",
 			"how long each fault of --faults lasts, unless it is instantaneous (default: 20s)").unshared(),
 		stringFlag(&o.Prometheus, "prometheus", "report the alerts that the Prometheus at `URL` fires during each fault").unshared(),
+		stringFlag(&o.PrometheusTokenFile, "prometheus-token-file", "`FILE` that contains a bearer token for --prometheus").unshared(),
 		listFlag(&o.GameDay.ExpectAlerts, "expect-alerts",
-			"fail unless these comma-separated `ALERTS` fire during each fault of --faults; FAULT=ALERT applies to one").unshared(),
+			"fail unless these comma-separated `ALERTS` fire during each fault of --faults; FAULT=ALERT applies to one, "+
+				`and ALERT{namespace="NAME"} selects another namespace than Vault's`).unshared(),
 		stringFlag(&o.StopIf, "stop-if", "halt the run when the PromQL `EXPRESSION` returns a series").unshared(),
 		boolFlag(&o.List, "list", "list the checks and their effect on Vault, then exit; --profile and --run-checks filter the list"),
 		boolFlag(&o.DryRun, "dry-run",

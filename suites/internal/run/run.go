@@ -77,6 +77,10 @@ func (rn *runner) tearDown(ctx context.Context) (err error) {
 		rn.changes.stopUnsealing(ctx)
 	}
 	rn.recorder.endRecord(ctx)
+	_, interrupted := rn.results.state()
+	if interrupted || rn.vault.stops.Stopped() != nil {
+		rn.load.evaluateHistory(ctx)
+	}
 	if err := rn.checker.shared.Clear(ctx); err != nil {
 		rn.results.recordInfraFailure("cleaning up after all checks: " + err.Error())
 	}

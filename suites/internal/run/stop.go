@@ -15,7 +15,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -45,7 +44,7 @@ func (rn *runner) startGuard(ctx context.Context) error {
 	if len(rn.plan.preview().Disruptions) == 0 {
 		return nil
 	}
-	rn.vault.alerts = alerts.Start(ctx, rn.plan.opts.Prometheus, rn.plan.opts.StopIf)
+	rn.vault.alerts = alerts.Start(ctx, prometheusOf(rn.plan.opts), rn.plan.opts.StopIf)
 	opts := inject.GuardOptions{
 		Vault: rn.vault.target, Env: rn.vault.faults, Claim: rn.changes.claim, Log: rn.recorder.log, OnStop: rn.recorder.onStop,
 		StopIf: rn.vault.alerts.Err,
@@ -74,10 +73,6 @@ func (ck *checker) acceptsViolations(p report.Promise) bool {
 // onStop ends the run, except after a violation, when the last checks still evaluate the record.
 func (rec *recorder) onStop(stop *inject.Stop) {
 	slog.Warn(rec.results.secrets.redact(stop.Error()))
-	writes := judge.Durability(rec.operations())
-	if len(writes.Broken()) > 0 { // the check that evaluates the history may not run
-		rec.history.CompareAndSwap(nil, &writes)
-	}
 	if stop.Condition == inject.Violated {
 		return
 	}

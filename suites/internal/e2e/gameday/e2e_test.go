@@ -4,6 +4,8 @@ package gameday
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 )
 
@@ -48,7 +51,7 @@ func TestHeldZoneLossFiresItsAlert(t *testing.T) {
 	g.Expect(got.Faults).To(HaveLen(1))
 	g.Expect(got.Faults[0].EndingAt.Sub(got.Faults[0].InjectedAt)).To(BeNumerically(">", 3*time.Minute))
 	g.Expect(got.Faults[0].Alerts.Fired).To(ContainElement(And(
-		HaveField("Name", alert), HaveField("AfterMS", BeNumerically(">=", 120_000)), HaveField("Resolved", true))))
+		HaveField("Name", alert), HaveField("AfterMS", BeNumerically(">=", 120_000)))))
 	g.Expect(partitions(t.Context(), t)).To(BeZero())
 	g.Expect(run.Output()).NotTo(ContainSubstring("hunter2"))
 	g.Expect(harness.Shell(t, "grep -rl hunter2 '"+artifacts+"'").Run().ExitCode()).To(Equal(1))
@@ -83,6 +86,26 @@ func TestExpressionEndsTheFault(t *testing.T) {
 	t.Logf("the fault ended %s after the expression became true", time.Since(since))
 	g.Expect(run.Wait().ExitCode()).To(Equal(2))
 	g.Expect(run.Output()).To(ContainSubstring("the stop expression up == 0 is true"))
+	g.Eventually(readyPods, 2*time.Minute, time.Second).WithArguments(t.Context(), t).Should(Equal(stack.Pods))
+}
+
+// No failover meets the budget, and the interrupt arrives while the fault is still held.
+func TestInterruptKeepsTheOverrunAndEvaluatesTheWrites(t *testing.T) {
+	g, artifacts := NewWithT(t), harness.Reports(t, t.Name())
+	budgets := filepath.Join(t.TempDir(), "budgets.yaml")
+	harness.Must(t, os.WriteFile(budgets, []byte("RES-06: 10ms\n"), 0o600))
+	run := loseZone(t, artifacts, "--hold", "10m", "--budgets", budgets).Start()
+	g.Eventually(partitions, 3*time.Minute, time.Second).WithArguments(t.Context(), t).ShouldNot(BeZero())
+	g.Eventually(readyPods, time.Minute, time.Second).WithArguments(t.Context(), t).Should(Equal(stack.Pods - 1))
+	g.Consistently(partitions, 10*time.Second, time.Second).WithArguments(t.Context(), t).ShouldNot(BeZero())
+	harness.Must(t, run.Cmd.Process.Signal(os.Interrupt))
+	g.Expect(run.Wait().ExitCode()).To(Equal(1))
+	got := run.Report(artifacts)
+	g.Expect(got.Interrupted).NotTo(BeEmpty())
+	g.Expect(expect.Check(t, got, "RES-13").Reason).To(ContainSubstring("budget"))
+	// Vault may need longer to recover than the run waits, which leaves the promise unverified.
+	g.Expect(got.Promises).To(ContainElement(And(HaveField("Name", report.Writes),
+		HaveField("Status", Not(Equal(report.Violated))), HaveField("Text", Not(ContainSubstring("did not evaluate"))))))
 	g.Eventually(readyPods, 2*time.Minute, time.Second).WithArguments(t.Context(), t).Should(Equal(stack.Pods))
 }
 
