@@ -42,7 +42,8 @@ var impossible = map[string]string{
 	"postgresql-azure-identity": "the same", "plugins-outside-directory": "the same", "lowercase-names": "the same",
 	"denied-folder-listing": "the same", "strict-scim": "the same", "ldap-manual-rotation": "the same",
 	"strict-audit-prefix": "the same", "lowercase-users-and-groups": "the same", "dotted-policy-names": "the same",
-	"denied-trailing-slash": "the same", "sign-verbatim-ca": "the same",
+	"denied-trailing-slash": "the same", "sign-verbatim-ca": "the same", "capped-not-after": "the same",
+	"join-retry-canceled": "the same", "join-refuses-auto-join": "the same",
 }
 
 // findsEveryChange verifies that each change is found on a real Vault after it is triggered, and not before.
@@ -143,6 +144,11 @@ func (l *lab) reproduce(t *testing.T) {
 		for _, w := range []write{
 			{"sys/policies/acl/lab", map[string]any{"policy": `
 path "secret/a" { capabilities = ["update"] denied_parameters = { "x" = ["1"] } allowed_parameters = { "y" = ["1"] } }
+path "secret/B" { capabilities = ["read"] }
+path "secret/b" { capabilities = ["deny"] }
+path "sys/internal/counters/activity/export" { capabilities = ["read"] }
+path "identity/entity/merge" { capabilities = ["update"] }
+path "sys/mounts/auth/*" { capabilities = ["read"] }
 path "secret/{{identity.entity.name}}" { capabilities = ["read"] }`}},
 			{"identity/entity", map[string]any{"name": "a+b"}},
 			{"sys/auth/jwt", map[string]any{"type": "jwt"}},
