@@ -80,14 +80,11 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) map[string]Result {
 	if len(s.ExpectAlerts) > 0 && v.run.Prometheus == "" {
 		t.Fatalf("injecting a fault: Scenario.ExpectAlerts requires Options.Prometheus")
 	}
-	expected, err := alerts.Select(v.Target.Namespace, s.ExpectAlerts)
-	if err != nil {
-		t.Fatalf("injecting a fault: Scenario.ExpectAlerts: %v", err)
-	}
 	if len(apps) == 0 {
 		apps = Apps{"": nil}
 	}
-	results := v.measure(t, &measurement{Scenario: s, calls: apps, interval: callInterval, expected: expected})
+	m := &measurement{Scenario: s, calls: apps, interval: callInterval}
+	results := v.measure(t, m)
 	var promises []report.Promise
 	var fired *report.Alerts
 	for _, name := range slices.Sorted(maps.Keys(results)) {
@@ -101,7 +98,7 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) map[string]Result {
 	for _, line := range fired.Lines() {
 		t.Logf("%s", line)
 	}
-	err = alerts.Expect(fired, expected)
+	err := alerts.Expect(fired, m.expected)
 	if err != nil {
 		t.Errorf("%v", err)
 	}
@@ -120,6 +117,10 @@ func (v *Vault) measure(t T, m *measurement) (results map[string]Result) {
 	m.unreachable = &v.usage.unreachable
 	absent := m.replaceNilCalls()
 	v.disrupt(t, "injecting a fault", func(ctx context.Context) (err error) {
+		m.expected, err = alerts.Select(v.Target.Namespace, m.ExpectAlerts)
+		if err != nil {
+			return err
+		}
 		if err := v.checkLongHold(ctx, m.Hold); err != nil {
 			return err
 		}
