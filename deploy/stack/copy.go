@@ -57,7 +57,8 @@ func checkCopy(ctx context.Context, client kubernetes.Interface, opts Options) (
 		return []error{errors.New("--source-stopped ends a copy's isolation, so omit --copy and `copy: true`")}, nil
 	}
 	changes := func(settings map[string]string) bool {
-		return (settings[copyField] != "") != opts.Copy && !opts.SourceStopped
+		change := opts.changeOf(settings)
+		return change.BecomesCopy || change.EndsCopy && !opts.SourceStopped
 	}
 	settings, err := settingsOfData(ctx, client, opts.Namespace, changes)
 	switch {

@@ -13,7 +13,7 @@ import (
 // sealed after their next restart. An omitted prefix is such a change too. On kind, vaultproof chooses both.
 func checkKeyLocation(ctx context.Context, client kubernetes.Interface, opts Options) ([]error, error) {
 	changes := func(settings map[string]string) bool {
-		return opts.Overlay != DefaultOverlay && !opts.Custody.sameKeys(settings)
+		return opts.Overlay != DefaultOverlay && opts.changeOf(settings).MovesKeys
 	}
 	settings, err := settingsOfData(ctx, client, opts.Namespace, changes)
 	if settings == nil {
@@ -52,9 +52,4 @@ func deployedSettings(ctx context.Context, client kubernetes.Interface, namespac
 		return nil, fmt.Errorf("reading ConfigMap %s/%s: %w", namespace, custodyMap, err)
 	}
 	return live.Data, nil
-}
-
-// sameKeys reports whether the result of deployedSettings names the same keys.
-func (c Custody) sameKeys(settings map[string]string) bool {
-	return settings["project"] == c.Project && settings["prefix"] == c.Prefix
 }

@@ -148,7 +148,7 @@ func checkNoData(ctx context.Context, client kubernetes.Interface, opts Options,
 	if err != nil {
 		return fmt.Errorf("checking namespace %s for the keys of a removed Vault: %w", opts.Namespace, err)
 	}
-	if opts.Custody.sameKeys(settings) && settings[ClusterField] != "" {
+	if !opts.changeOf(settings).MovesKeys && settings[ClusterField] != "" {
 		return fmt.Errorf("the keys %s-… belong to the snapshots of a removed Vault, and %w: to restore one, set "+
 			"`vaultVersion` and pass --for-restore; for a new Vault, choose a different custody.prefix",
 			opts.Custody.Prefix, errUnknownVersion)

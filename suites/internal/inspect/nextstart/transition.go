@@ -63,6 +63,7 @@ func CompareManifests(ctx context.Context, old, next Revision, pods []corev1.Pod
 	var endpoints Report
 	t.next.checkEndpoints(&endpoints, next.Cluster, t.next.config, live)
 	t.adopt(endpoints, otherDatabase)
+	t.checkStackSettings()
 	t.checkMembers()
 	t.checkServices()
 	t.checkCertificate(live)
