@@ -99,7 +99,7 @@ func evaluateAuthMount(m clients.Mount, cluster clients.Cluster, signer tokenSig
 		return "", found // the remaining settings may describe another cluster
 	case m.Location == clients.External:
 	case m.CA == "" && m.NoLocalCredentials:
-		found.WarnOf(conformance.Cause{Fix: "Set kubernetes_ca_cert, or unset disable_local_ca_jwt."},
+		found.WarnOf(conformance.Cause{Fix: "Set kubernetes_ca_cert, and repeat the other settings, which a write resets."},
 			"%sdisable_local_ca_jwt is set without kubernetes_ca_cert, so Vault verifies the API server with the system's root certificates", prefix)
 	case m.CA != "" && len(cluster.CA) == 0:
 		found.NotTested("%scannot compare kubernetes_ca_cert with this cluster's CA, because ConfigMap kube-root-ca.crt cannot be read", prefix)

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,9 +12,11 @@ import (
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
@@ -75,32 +78,41 @@ func readBindings(ctx context.Context, c *api.Client, role boundRole) (boundRole
 	return role, nil
 }
 
-// warnAboutUnusableRoles warns about the roles that no ServiceAccount can use.
-func warnAboutUnusableRoles(ctx context.Context, r *conformance.Case, roles []boundRole) error {
+// admits reports whether a role lists an account. Vault's patterns have only the wildcard *, and names have no slash.
+func (role boundRole) admits(account types.NamespacedName) bool {
+	matches := func(patterns []string, name string) bool {
+		return slices.ContainsFunc(patterns, func(pattern string) bool {
+			matched, _ := path.Match(pattern, name) // an invalid pattern matches no account
+			return matched
+		})
+	}
+	return matches(role.namespaces, account.Namespace) && matches(role.names, account.Name)
+}
+
+// listAccounts returns the ServiceAccounts of the cluster if there are roles. It returns nil unless it has read all.
+func listAccounts(ctx context.Context, r *conformance.Case, roles []boundRole) (accounts []types.NamespacedName) {
 	if len(roles) == 0 {
 		return nil
 	}
-	accounts := map[string]bool{}
-	coverage, err := walk.List(ctx, "ServiceAccounts", r.Target.Client.CoreV1().ServiceAccounts("").List, metav1.ListOptions{}, func(a *corev1.ServiceAccount) error {
-		accounts[a.Namespace+"/"+a.Name] = true
+	list := r.Target.Client.CoreV1().ServiceAccounts("").List
+	coverage, err := walk.List(ctx, "ServiceAccounts", list, metav1.ListOptions{}, func(a *corev1.ServiceAccount) error {
+		accounts = append(accounts, types.NamespacedName{Namespace: a.Namespace, Name: a.Name})
 		return nil
 	})
+	r.Unchecked("the ServiceAccounts of the Kubernetes auth roles", err)
 	if err != nil {
-		return err
+		return nil
 	}
 	if coverage.Checked < coverage.Total {
 		r.NotTested("cannot compare the Kubernetes auth roles with the ServiceAccounts: only %s were listed", coverage)
 		return nil
 	}
-	if unusable := unusableRoles(roles, accounts); len(unusable) > 0 {
-		r.WarnOf(unusableRole, "these roles are bound only to ServiceAccounts that do not exist: %s", clients.List(unusable, ", "))
-	}
-	return nil
+	return accounts
 }
 
 // unusableRoles returns the roles none of whose ServiceAccounts exist. It ignores roles with a wildcard or a
 // namespace selector.
-func unusableRoles(roles []boundRole, accounts map[string]bool) (unusable []string) {
+func unusableRoles(roles []boundRole, accounts []types.NamespacedName) (unusable []string) {
 	for _, role := range roles {
 		var bound []string
 		for _, namespace := range role.namespaces {
@@ -108,12 +120,46 @@ func unusableRoles(roles []boundRole, accounts map[string]bool) (unusable []stri
 				bound = append(bound, namespace+"/"+name)
 			}
 		}
-		mayExist := func(account string) bool { return accounts[account] || strings.Contains(account, "*") }
-		if role.selector == "" && len(bound) > 0 && !slices.ContainsFunc(bound, mayExist) {
+		isFixed := role.selector == "" && len(bound) > 0 && !strings.Contains(strings.Join(bound, ""), "*")
+		if isFixed && len(accounts) > 0 && !slices.ContainsFunc(accounts, role.admits) {
 			unusable = append(unusable, fmt.Sprintf("%s (%s)", role.path, clients.List(bound, ", ")))
 		}
 	}
 	return unusable
+}
+
+// checkClientReviews evaluates the roles of a mount at which each client reviews its own token. canLogIn reports
+// whether it found a client that may.
+func checkClientReviews(
+	m clients.Mount, roles []boundRole, accounts []types.NamespacedName, mayReview func(types.NamespacedName) (bool, error),
+) (result assess.Result, canLogIn bool) {
+	for _, role := range roles {
+		if role.mount.Path != m.Path {
+			continue
+		}
+		bound := slices.DeleteFunc(slices.Clone(accounts), func(a types.NamespacedName) bool { return !role.admits(a) })
+		sample := bound[:min(len(bound), maxAccessReviews)]
+		var denied []string
+		for _, account := range sample {
+			allowed, err := mayReview(account)
+			if err != nil {
+				result.Unchecked("whether the clients of "+role.path+" can log in", err)
+				return result, canLogIn
+			}
+			if allowed {
+				canLogIn = true
+			} else {
+				denied = append(denied, account.String())
+			}
+		}
+		result.Cover(report.Coverage{What: "ServiceAccounts of " + role.path, Checked: len(sample), Total: len(bound)})
+		if len(denied) > 0 {
+			result.FailIf(clientCannotReview.Of(role.path), len(denied) == len(bound), "role %s refuses the logins of %s, because "+
+				"Vault reviews each token with that token itself, which requires permission to create tokenreviews",
+				role.path, clients.List(denied, ", "))
+		}
+	}
+	return result, canLogIn
 }
 
 // apiAudience matches the audiences that distributions give the API server in addition to its issuer.
@@ -124,8 +170,7 @@ var apiAudience = regexp.MustCompile(`kubernetes|^(api|k3s|rke2)$`)
 func checkAudiences(ctx context.Context, r *conformance.Case, own reviewer, roles []boundRole, issuer string) (result assess.Result) {
 	consumers := sync.OnceValues(func() (clients.Consumers, error) { return conformance.Observe(clients.For(ctx, r)).Consumers(ctx) })
 	for _, role := range roles {
-		byClient := role.mount.ReviewsWithClientToken() || role.mount.ReviewerKnown && !role.mount.Reviewer && !own.hasToken
-		if !byClient || role.audience == "" || role.audience == issuer || apiAudience.MatchString(role.audience) {
+		if own.tokenFor(role.mount) != clientToken || role.audience == "" || role.audience == issuer || apiAudience.MatchString(role.audience) {
 			continue
 		}
 		found, err := consumers()

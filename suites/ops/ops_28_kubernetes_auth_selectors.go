@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -27,8 +28,8 @@ var cannotReadNamespaces = conformance.Cause{
 		"system:auth-delegator does not include that permission.",
 }
 
-// maxNamespaceReviews limits the access reviews for one role.
-const maxNamespaceReviews = 50
+// maxAccessReviews limits the access reviews for one role.
+const maxAccessReviews = 50
 
 // checkNamespaceSelectors evaluates the roles that select namespaces by label. For those, Vault reads the client's
 // namespace with the reviewer's token, and refuses the login if it cannot (hashicorp/vault-helm#1172).
@@ -40,12 +41,12 @@ func checkNamespaceSelectors(ctx context.Context, r *conformance.Case, own revie
 		if role.selector == "" || slices.Contains(role.namespaces, "*") {
 			continue
 		}
-		if role.mount.ReviewsWithClientToken() {
-			refusesSelected(&result, role, true, "the mount sets disable_local_ca_jwt without a token_reviewer_jwt, "+
-				"so Vault has no token to read namespaces with")
+		if own.tokenFor(role.mount) == clientToken {
+			refusesSelected(&result, role, true, "Vault has no token to read namespaces with: the mount has no "+
+				"token_reviewer_jwt, and either sets disable_local_ca_jwt or finds no token in Vault's container")
 			continue
 		}
-		if reviewedElsewhere(role.mount, own.hasToken) != "" {
+		if own.reviewedElsewhere(role.mount) != "" {
 			omitted = append(omitted, role.path)
 			continue
 		}
@@ -74,7 +75,7 @@ func refusesSelected(result *assess.Result, role boundRole, inAllNamespaces bool
 // namespaceAccess determines which namespaces Vault's service account may read, and caches its requests.
 type namespaceAccess struct {
 	r       *conformance.Case
-	account string
+	account types.NamespacedName
 	// allowed is by the name of the namespace, or "" for all.
 	allowed map[string]bool
 	labels  map[string]labels.Set
@@ -90,7 +91,7 @@ func (a *namespaceAccess) check(ctx context.Context, role boundRole, result *ass
 	if err != nil {
 		return err
 	}
-	sample := selected[:min(len(selected), maxNamespaceReviews)]
+	sample := selected[:min(len(selected), maxAccessReviews)]
 	var denied []string
 	for _, name := range sample {
 		allowed, err := a.mayRead(ctx, name)
@@ -101,7 +102,7 @@ func (a *namespaceAccess) check(ctx context.Context, role boundRole, result *ass
 			denied = append(denied, name)
 		}
 	}
-	lacks := "Vault's service account " + a.r.Target.Namespace + "/" + a.account + " lacks permission to get namespaces"
+	lacks := "Vault's service account " + a.account.String() + " lacks permission to get namespaces"
 	switch {
 	case len(selected) == 0:
 		refusesSelected(result, role, true, lacks)

@@ -2,16 +2,19 @@ package ops
 
 import (
 	"crypto/x509"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"k8s.io/apimachinery/pkg/types"
 	certutil "k8s.io/client-go/util/cert"
 
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 )
 
@@ -84,9 +87,36 @@ func TestUnusableRoles(t *testing.T) {
 		{path: "selector", names: []string{"web"}, namespaces: []string{"old"}, selector: "{}"},
 		{path: "stale", names: []string{"web"}, namespaces: []string{"old"}},
 		{},
-	}, map[string]bool{"shop/web": true})
+	}, []types.NamespacedName{{Namespace: "shop", Name: "web"}})
 	if !slices.Equal(got, []string{"stale (old/web)"}) {
 		t.Errorf("got %q, want only the stale role", got)
+	}
+}
+
+func TestClientsThatReviewTheirOwnTokens(t *testing.T) {
+	accounts := []types.NamespacedName{{Namespace: "shop", Name: "web"}, {Namespace: "shop", Name: "worker"}}
+	for i := range maxAccessReviews + 1 {
+		accounts = append(accounts, types.NamespacedName{Namespace: "many", Name: fmt.Sprint(i)})
+	}
+	mayReview := func(account types.NamespacedName) (bool, error) { return account.Name == "web", nil }
+	for name, c := range map[string]struct {
+		namespace, name, defect, warning string
+		canLogIn                         bool
+	}{
+		"bound":             {namespace: "shop", name: "web", canLogIn: true},
+		"not bound":         {namespace: "shop", name: "worker", defect: "refuses the logins of shop/worker"},
+		"one of two":        {namespace: "sh*", name: "w*", warning: "refuses the logins of shop/worker,", canLogIn: true},
+		"no such account":   {namespace: "shop", name: "gone"},
+		"too many to prove": {namespace: "many", name: "*", warning: "refuses the logins of many/0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			roles := []boundRole{{path: "role", namespaces: []string{c.namespace}, names: []string{c.name}}}
+			result, canLogIn := checkClientReviews(clients.Mount{}, roles, accounts, mayReview)
+			assesstest.Want(t, result, c.defect, c.warning)
+			if canLogIn != c.canLogIn {
+				t.Errorf("a client can log in: got %t, want %t", canLogIn, c.canLogIn)
+			}
+		})
 	}
 }
 

@@ -19,8 +19,7 @@ var ops39 = conformance.Check{
 		Problem: "A restart may end all logins at a Kubernetes auth mount",
 		Impact:  "Kubernetes rejects the token of a deleted pod, so Vault then refuses every login until an operator configures the mount again.",
 		Fix:     clients.StoredReviewer.Fix,
-		Example: "vault read auth/MOUNT/config   # the next command resets every setting that you do not repeat\n" +
-			"vault write auth/MOUNT/config kubernetes_host=https://kubernetes.default.svc\n",
+		Example: clients.ReconfigureExample,
 	},
 }
 

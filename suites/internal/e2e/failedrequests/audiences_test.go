@@ -33,7 +33,7 @@ func TestAudienceOfARoleWhoseClientsReviewTheirOwnTokens(t *testing.T) {
 			vault.withoutTLS()
 			vault.replaceData(authRole, "{", `{"audience":"`+c.audience+`",`)
 			if !c.ownToken {
-				vault.replaceData(authConfig, "{", `{"disable_local_ca_jwt":true,`)
+				reviewWithClientTokens(vault)
 			}
 			if c.object != "" {
 				vault.add(c.object)

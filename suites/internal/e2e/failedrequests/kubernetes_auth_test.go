@@ -4,8 +4,56 @@ import (
 	"strings"
 	"testing"
 
+	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
+
+// reviewWithClientTokens configures the mount as the hardened stack requires.
+func reviewWithClientTokens(d *deployment) {
+	d.replaceData(authConfig, "{", `{"disable_local_ca_jwt":true,`)
+	authCA(d, d.ca)
+}
+
+func TestKubernetesAuthPassesOnlyIfAClientCanLogIn(t *testing.T) {
+	denyReviews := func(d *deployment) { d.permissions["create tokenreviews"] = false }
+	removeToken := func(d *deployment) {
+		d.pods[0].edit = func(p *corev1.Pod) { p.Spec.Containers[0].VolumeMounts = nil }
+	}
+	bindOtherAccount := func(d *deployment) { d.replaceData(authRole, `["web"]`, `["gone"]`) }
+	type edits = []func(*deployment)
+	for name, c := range map[string]struct {
+		edits edits
+		want  report.Status
+		cause string
+	}{
+		"Vault may review":       {want: report.Passed},
+		"Vault may not":          {edits{denyReviews}, report.Failed, "cannot-review-tokens"},
+		"the client may review":  {edits{reviewWithClientTokens}, report.Passed, ""},
+		"the client may not":     {edits{reviewWithClientTokens, denyReviews}, report.Failed, "client-cannot-review/" + authRole},
+		"no client exists":       {edits{reviewWithClientTokens, bindOtherAccount}, report.Skipped, ""},
+		"no token and no CA":     {edits{removeToken}, report.Failed, "logins-fail/auth/kubernetes/"},
+		"no token, with the fix": {edits{removeToken, reviewWithClientTokens}, report.Passed, ""},
+	} {
+		inBubble(t, func(t *testing.T) {
+			g, vault := NewWithT(t), healthy(t)
+			vault.withoutTLS()
+			for _, edit := range c.edits {
+				edit(vault)
+			}
+			cluster := vault.start()
+			cluster.user = boundTo(t, audit.RBAC, nil)
+			got := cluster.mustSetUp(true).evaluate("OPS-28", injection{})
+			g.Expect(got.Status).To(Equal(c.want), "%s: %s", name, report.Line(got))
+			if c.want == report.Failed {
+				// A fix of its own replaces the check's example, which would not help here.
+				g.Expect(got.Findings).To(ConsistOf(And(HaveField("Cause", c.cause), HaveField("Advice.Fix", ContainSubstring("auth-delegator")))), name)
+			}
+		})
+	}
+}
 
 func TestNamespaceSelectors(t *testing.T) {
 	const selector = `"bound_service_account_namespace_selector"`
@@ -32,7 +80,7 @@ func TestNamespaceSelectors(t *testing.T) {
 		},
 		"a stored reviewer token": {
 			func(d *deployment) { d.replaceData(authConfig, "false", "true") },
-			report.Passed, "not checked: the namespace selectors of auth/kubernetes/role/web",
+			report.Skipped, "not tested: no defect was found at auth/kubernetes/",
 		},
 	} {
 		inBubble(t, func(t *testing.T) {

@@ -131,9 +131,19 @@ const ReviewerCheck = "OPS-39"
 // StoredReviewer is the cause of that check's findings, with a mount as its instance.
 var StoredReviewer = conformance.Cause{
 	ID: "stored-reviewer-token",
-	Fix: "Configure the mount without token_reviewer_jwt, so that Vault uses the token of its own pod. " +
-		"If no token of a pod is stored there, accept this finding.",
+	Fix: "If no token of a pod is stored there, accept this finding. Otherwise configure the mount without " +
+		"token_reviewer_jwt. " + ReconfigureFix,
 }
+
+// How to configure a mount for the cluster in which Vault runs. The example requires a token in Vault's container.
+const (
+	ReconfigureFix = "A write resets the settings that you omit, and every login fails until the ServiceAccount that reviews " +
+		"tokens is bound to system:auth-delegator. If Vault's container has a token of its ServiceAccount, bind that " +
+		"account, and write the configuration with this cluster's kubernetes_host. If it has none, as on the hardened " +
+		"stack, bind each client's ServiceAccount, and also set kubernetes_ca_cert and disable_local_ca_jwt=true."
+	ReconfigureExample = "vault read auth/MOUNT/config   # the next command resets every setting that you do not repeat\n" +
+		"vault write auth/MOUNT/config kubernetes_host=https://kubernetes.default.svc   # if Vault's container has a token\n"
+)
 
 // ReviewerRisk returns why a restart may end all logins at the mount, or "". Vault does not return the token, so only
 // the operator knows whether it is bound to a pod.
