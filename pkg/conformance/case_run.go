@@ -48,6 +48,9 @@ func (r *Case) MeasuresOnly() bool { return r.Budget == 0 }
 // OnKind reports whether Vault runs on the kind cluster that vaultproof created.
 func (r *Case) OnKind() bool { return r.host.OnKind }
 
+// OnTestVault reports whether vaultproof created this Vault for testing. Only such a run may cause every lasting effect.
+func (r *Case) OnTestVault() bool { return r.Permits(^Lasting(0)) }
+
 // InSandbox reports whether Vault was deployed from adapted manifests, without the user's keys and services.
 func (r *Case) InSandbox() bool { return r.host.InSandbox }
 

@@ -134,6 +134,11 @@ func TestAnUnseenBackupNamesTheDrill(t *testing.T) {
 	backup.Status, backup.Inapplicable = Skipped, true
 	r := judgedRun(failing("TLS-05", Must, "tls_disable", nil), backup)
 	gomega.NewWithT(t).Expect(summaryOf(t, r)).To(gomega.ContainSubstring("Not tested: a restore from your backup. Run `vaultproof drill`."))
+
+	backup.Measurements = map[string]float64{"backup_sources_total": 1, "backup_storage_copies_total": 1}
+	summary := summaryOf(t, judgedRun(failing("TLS-05", Must, "tls_disable", nil), backup))
+	gomega.NewWithT(t).Expect(summary).To(gomega.ContainSubstring("Restore it in an isolated cluster."))
+	gomega.NewWithT(t).Expect(summary).NotTo(gomega.ContainSubstring("drill"))
 }
 
 func TestWhatWasNotTestedIsOneLine(t *testing.T) {

@@ -38,6 +38,15 @@ func NotTested(groups []LeftOut, injects bool) []string {
 	})
 }
 
+// restoreTest returns how to test the backups that backupCheck found. The drill reads only Raft snapshots.
+func restoreTest(c Check) string {
+	copies := c.Measurements["backup_storage_copies_total"]
+	if copies > 0 && copies == c.Measurements["backup_sources_total"] {
+		return "Restore it in an isolated cluster."
+	}
+	return "Run `vaultproof drill`."
+}
+
 // untestedOf returns the lines on the faults that a run did not test, and then one on its other checks.
 func untestedOf(r *Report) (lines []string) {
 	groups := r.Untested
@@ -52,7 +61,7 @@ func untestedOf(r *Report) (lines []string) {
 		switch {
 		case includes(groups, c.ID):
 		case c.ID == backupCheck && r.leftUntested(c):
-			lines = append(lines, "Not tested: a restore from your backup. Run `vaultproof drill`.")
+			lines = append(lines, "Not tested: a restore from your backup. "+restoreTest(c))
 		case c.Status != Passed && c.Status != Failed:
 			if c.applicable() || r.leftUntested(c) {
 				entirely = append(entirely, c.subject())

@@ -24,22 +24,24 @@ import (
 
 var ops36 = conformance.Check{
 	ID: "OPS-36", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
-	Title:     "no configured backup has failed or is overdue",
+	Title:     "Vault has a backup, and none has failed or is overdue",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "the last backup of Vault succeeded, and the newest one is not too old",
+	Assertion: "Vault has a backup, the last one succeeded, and the newest one is not too old",
 	Source:    "openbao/openbao-helm#128: the snapshot CronJob sent its request to a standby, and failed unnoticed",
-	Observe: "finds the CronJobs, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results; warns if no backup is found, unless the target file sets backup.external, and fails if it sets only backup.maxAge. " +
+	Observe: "finds the CronJobs, snapshot agents, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results. " +
+		"It fails if a complete search finds none, unless the target file sets backup.external; for a Vault that vaultproof created for a test, that is a warning. " +
 		"A CronJob counts if it takes a Raft snapshot from an address or pod of this Vault. In Vault's namespace, it also counts if that address cannot be read, or if it copies the data volume or dumps the storage database. " +
+		"Its name counts only if it runs a program whose actions are unknown. " +
 		"Velero completes a Backup even if it skips every volume, so one of the 10 newest must have copied Vault's data. " +
 		"The results of a snapshot agent cannot be read, which is a warning, and so are backups that never leave the cluster. " +
 		"Only the sidecar's snapshots can pass, because it verifies and restores them, and they fail if the last Job of that restore drill has failed. A Job can succeed without a snapshot, " +
-		"so any other backup that has not failed is reported as not tested: `vaultproof drill` restores it",
+		"so any other backup that has not failed is reported as not tested: `vaultproof drill` restores a Raft snapshot",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's backup is failing or too old",
 		Impact:  "If Vault's storage is lost or corrupted, everything written since the last successful backup is lost.",
 		Fix:     "Read the log of the failed backup. Send snapshot requests to the active pod, and check that the backup's token has not expired. Then run the backup again.",
-		Example: "kubectl create job -n NAMESPACE --from=cronjob/NAME NAME-retry\n",
+		Example: "kubectl --context CONTEXT create job -n NAMESPACE --from=cronjob/NAME NAME-retry\n",
 	},
 }
 
@@ -47,7 +49,7 @@ var _ = conformance.Assert(ops36, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.By("finding the backups of this Vault")
 	pods := requirePods(ctx, g, r)
 	t, now := r.Target, time.Now()
-	var search backup.Search
+	search := backup.Search{Optional: r.InSandbox() || r.OnTestVault()}
 	routes, err := routesTo(ctx, r)
 	search.Unchecked("for backups that use a public name of this Vault", err)
 	claims, claimsErr := dataClaims(ctx, r, pods)
@@ -76,15 +78,22 @@ var _ = conformance.Assert(ops36, conformance.Conformance, func(ctx ginkgo.SpecC
 		})
 		search.Unchecked("for automated snapshots", err)
 	}
+	var names []string
+	copies := 0
 	for _, source := range search.Sources {
+		names = append(names, source.Name)
 		r.Note("%s backs up this Vault", source.Name)
+		if source.CopiesStorage {
+			copies++
+		}
 	}
 	if external := t.Backup().External; external != "" {
-		r.Remark("the target file declares an external backup, which only `vaultproof drill` can verify: %s", external)
+		r.Remark("the target file declares an external backup, which this run cannot verify: %s", external)
 		r.Omit("the external backup that the target file declares")
 	}
 	r.By("evaluating their last results")
 	r.Measure("backup_sources_total", float64(len(search.Sources)))
+	r.Measure("backup_storage_copies_total", float64(copies))
 	if newest := search.Newest(); !newest.IsZero() {
 		r.Measure("backup_age_s", now.Sub(newest).Round(time.Second).Seconds())
 	}
@@ -103,9 +112,9 @@ var _ = conformance.Assert(ops36, conformance.Conformance, func(ctx ginkgo.SpecC
 	if len(search.Sources) == 0 {
 		return r.NotApplicable("no backup was found whose results can be read")
 	}
-	if unseen := english.List(search.Unseen()); unseen != "" {
-		r.NotTested("no backup was seen, and a restore was not tested: run `vaultproof drill` on what %s wrote", unseen)
-		return r.NotApplicable("%s reported no failure, which does not prove that a backup exists", unseen)
+	if test := search.RestoreTest(); test != "" {
+		r.NotTested("no backup was seen, and a restore was not tested: %s", test)
+		return r.NotApplicable("%s reported no failure, which does not prove that a backup exists", english.List(names))
 	}
 	if !slices.ContainsFunc(search.Sources, func(s backup.Source) bool { return s.Restored }) {
 		r.Omit("a restore, which `vaultproof drill` tests")
@@ -128,7 +137,9 @@ func checkBackupDestinations(ctx context.Context, r *conformance.Case) error {
 	vault := backup.Vault{Names: namesWithRoutes(t, ingress.Ways{}), Storage: r.Traits.Storage, Pods: pods, Claims: claims}
 	search := vault.CronJobs(ctx, t.Client)
 	search.Merge(vault.Agents(ctx, t.Client))
-	return search.Destinations(t.Backup()).RecordAll(r)
+	result := search.Destinations(t.Backup())
+	result.Add(search.IdleWorkloads(t.Backup()))
+	return result.RecordAll(r)
 }
 
 // disposableAnnotation marks the pods of the stack's kind overlay.

@@ -27,6 +27,7 @@ type difference struct{ check, cause, inLint, inAudit, reason string }
 var intendedDifferences = []difference{
 	{"OPS-23", "object-missing", "", "error", "an object that manifests lack may be created elsewhere, but a cluster has them all"},
 	{"OPS-19", "other", "", "error", "it reports the same missing Secret"},
+	{"OPS-36", "no-backup", "", "error", "a backup may be defined in other manifests"},
 	{"ISO-01", "node-pool-not-tainted", "error", "", "the pods run on tainted nodes, so admission may add the toleration"},
 	{"ISO-03", "", "warning", "error", requiredByAudit},
 	{"TLS-12", "", "warning", "error", requiredByAudit},

@@ -190,6 +190,11 @@ var defects = []defect{
 	{check: "OPS-39", name: "a stored reviewer token", introduce: func(d *deployment) { d.replaceData(authConfig, "false", "true") }},
 	{check: "OPS-28", name: "the CA of another cluster", introduce: func(d *deployment) { authCA(d, d.otherCA) }},
 	{check: "OPS-28", name: "Vault cannot read the namespaces that a role selects", introduce: selectNamespacesByLabel},
+	{check: "OPS-28", name: "Vault cannot review tokens", introduce: func(d *deployment) { d.permissions["create tokenreviews"] = false }},
+	{check: "OPS-28", name: "clients cannot review their own tokens", introduce: func(d *deployment) {
+		reviewWithClientTokens(d)
+		d.permissions["create tokenreviews"] = false
+	}},
 	{check: "OPS-29", name: "the injector is down", introduce: func(d *deployment) {
 		d.add(`{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, metadata: {name: injector},
 			webhooks: [{name: vault.hashicorp.com, clientConfig: {service: {namespace: vault, name: injector}}}]}`)
@@ -212,6 +217,7 @@ var defects = []defect{
 		}
 	}},
 	{check: "OPS-35", name: "an irrevocable lease", introduce: func(d *deployment) { d.data["sys/leases/count"] = `{"lease_count":1,"counts":{"database":1}}` }},
+	{check: "OPS-36", name: "no backup", introduce: withoutBackup},
 	{check: "OPS-36", name: "the last backup failed", introduce: func(d *deployment) {
 		d.add(fmt.Sprintf(`{apiVersion: batch/v1, kind: CronJob, metadata: {name: backup}, status: {lastSuccessfulTime: %q},
 			spec: {schedule: "@monthly", jobTemplate: {spec: {template: {spec: {containers: [{name: backup, image: hashicorp/vault,

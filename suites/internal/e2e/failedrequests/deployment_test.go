@@ -94,7 +94,10 @@ func healthy(t *testing.T) *deployment {
 	d := &deployment{
 		t: t, data: healthyData(), logs: map[string]string{}, permissions: map[string]bool{}, admits: restricted,
 		connects: map[string]bool{}, plainStatus: http.StatusPermanentRedirect, webStatus: http.StatusOK,
-		file: target.File{Probes: []target.FileProbe{{Name: "web", HTTP: &target.FileHTTP{URL: "http://web.vault.svc:8080/"}}}},
+		file: target.File{
+			Probes: []target.FileProbe{{Name: "web", HTTP: &target.FileHTTP{URL: "http://web.vault.svc:8080/"}}},
+			Backup: target.FileBackup{External: "disk snapshots"},
+		},
 	}
 	for _, name := range []string{"../../lint/testdata/vault.yaml", "testdata/cluster.yaml"} {
 		d.add(string(must(os.ReadFile(name))))

@@ -15,6 +15,7 @@ import (
 // token.
 func typical(d *deployment) {
 	d.data["sys/audit"] = "{}"
+	withoutBackup(d)
 	useRootToken(d)
 }
 
@@ -32,7 +33,7 @@ func auditWithItsRole(t *testing.T, d *deployment) *report.Report {
 	return c.mustSetUp(true).audit()
 }
 
-func TestAuditOfATypicalVaultWarnsOfItsThreeRisks(t *testing.T) {
+func TestAuditOfATypicalVaultReportsItsThreeRisks(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		g := NewWithT(t)
 		vault := healthy(t)
@@ -43,7 +44,10 @@ func TestAuditOfATypicalVaultWarnsOfItsThreeRisks(t *testing.T) {
       }
       retry_join {`)
 		got := auditWithItsRole(t, vault)
-		g.Expect(got.Verdict).To(Equal(report.Certified), "%q", got.Reasons)
+		g.Expect(got.Verdict).To(Equal(report.NotCertified), "%q", got.Reasons)
+		var failed []report.Check
+		g.Expect(got.Checks).To(ContainElement(HaveField("Status", report.Failed), &failed))
+		g.Expect(failed).To(ConsistOf(HaveField("Findings", ConsistOf(HaveField("Cause", "no-backup")))))
 
 		problems, limits := map[string]string{}, 0
 		for _, w := range got.Warnings() {
@@ -58,7 +62,6 @@ func TestAuditOfATypicalVaultWarnsOfItsThreeRisks(t *testing.T) {
 		g.Expect(limits).To(BeNumerically(">", 0))
 		g.Expect(problems).To(Equal(map[string]string{
 			"BOOT-08": "The token of this run is a root token that never expires",
-			"OPS-36":  "No backup of this Vault was found",
 			"OPS-38":  "No audit device records who accesses secrets",
 		}))
 		g.Expect(got.Checks).To(ContainElement(And(

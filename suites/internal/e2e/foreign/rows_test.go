@@ -28,6 +28,7 @@ var rows = []row{
 			expect.Fails("ISO-06", "no-network-policy"),
 			expect.Fails("ISO-08", expect.Other), // nothing limits core dumps
 			expect.Fails("OPS-02", "no-audit-device").Formerly(expect.Other),
+			expect.Fails("OPS-36", "no-backup"),
 			expect.Fails("TLS-08", "verification-skipped/readinessProbe"),
 		},
 	},

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/e2e/install"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // smoke is the command that `make gke` prints.
@@ -48,7 +49,9 @@ func (p *place) certify(t *testing.T) {
 		p.certifies(t, "cluster", certify+" "+cmp.Or(*more, twoFaults))
 		return
 	}
-	p.certifies(t, "smoke", smoke)
+	// The stack has `snapshots: none`, because the test has no bucket.
+	declared := testutil.WriteFile(t, filepath.Join(p.dir, "target.yaml"), "backup: {external: disk snapshots}\n")
+	p.certifies(t, "smoke", smoke+" --target "+declared)
 	t.Run("interrupt", p.interrupt)
 	t.Run("profile", func(t *testing.T) {
 		p.certifies(t, p.flavor.profile(), "go test -C "+p.externalModule(t, libraryTest)+" . -v -timeout 0 -ldflags=-s "+

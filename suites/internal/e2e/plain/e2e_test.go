@@ -29,14 +29,15 @@ func TestPlainVaultByItsLabels(t *testing.T) {
 			expect.Fails("ISO-08", expect.Other), // nothing limits core dumps
 			expect.Fails("ISO-09", "pdb-missing"),
 			expect.Fails("OPS-19", "manual-unseal"),
+			expect.Fails("OPS-36", "no-backup"),
 			expect.Fails("TLS-05", "plaintext-listener"),
 		},
 		expect.Each(func(id string) expect.Result { return expect.FailsWith(id, "TLS-05") }, "TLS-06 TLS-07 TLS-08 TLS-12"),
 		// The steady state and the next start are correct, so a failure here is a false alarm.
 		expect.Each(expect.Passes, "ACT-01 ACT-02 BOOT-01 ISO-11 OPS-06 OPS-09 OPS-12 OPS-17 OPS-20 OPS-21 OPS-25 OPS-26"),
 		expect.Each(expect.Passes, "OPS-34 OPS-37"),
-		// It has no certificate and no backup.
-		expect.Each(expect.NotApplicable, "OPS-22 OPS-36"),
+		// It has no certificate.
+		expect.Each(expect.NotApplicable, "OPS-22"),
 		// The cluster port uses Vault's own mutual TLS, regardless of the listener.
 		expect.Each(expect.Passes, "TLS-09"),
 		// These require a token or the key store. For OPS-23, only the plugin catalog shows that no plugin is in use.

@@ -21,10 +21,10 @@ var hiddenStateChecks = strings.Fields(`BOOT-08 ISO-11 ISO-12 OPS-15 OPS-16 OPS-
 // foreign verify them.
 var networkChecks = []string{"ISO-05", "ISO-06"}
 
-// hiddenState returns the results of hiddenStateChecks. None may fail, and each warning must be true of the shape.
+// hiddenState returns the results of hiddenStateChecks. Only the backup check may fail, and each warning must be true of the shape.
 func (r row) hiddenState() (results []expect.Result) {
 	// No shape has a backup or an audit device, and the run uses the initial root token.
-	warnings := map[string]string{"OPS-36": "backup.external", "OPS-38": "no audit device", "BOOT-08": "root token"}
+	warnings := map[string]string{"OPS-38": "no audit device", "BOOT-08": "root token"}
 	if slices.Contains([]shape.Unsealer{shape.Sidecar, shape.CronJob, shape.PostStart}, r.shape.Unsealer) {
 		warnings["ISO-11"] = "vault-keys"
 	}
@@ -38,9 +38,12 @@ func (r row) hiddenState() (results []expect.Result) {
 		warnings["OPS-26"] = "retry_join"
 	}
 	for _, id := range hiddenStateChecks {
-		if name, warns := warnings[id]; warns {
+		switch name, warns := warnings[id]; {
+		case id == "OPS-36":
+			results = append(results, expect.Fails(id, "no-backup"))
+		case warns:
 			results = append(results, expect.Warns(id, name))
-		} else {
+		default:
 			results = append(results, expect.Silent(id))
 		}
 	}

@@ -11,8 +11,10 @@ import (
 
 	"github.com/robfig/cron/v3"
 
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 )
@@ -36,6 +38,8 @@ type Source struct {
 	// Verified means that the source checks each snapshot that it stores, and Restored that it has restored one. Any other
 	// source only reports that it has run.
 	Verified, Restored bool
+	// CopiesStorage means that it copies Vault's volume or database. The drill reads only Raft snapshots.
+	CopiesStorage bool
 	// Local describes where its backups stay if they never leave the cluster.
 	Local string
 }
@@ -45,18 +49,25 @@ type Search struct {
 	Sources []Source
 	// Unrecognized describes the workloads that look like a backup of this Vault, but are not known to be one.
 	Unrecognized []string
+	// Idle names the workloads that are named like a backup of this Vault, but whose commands make none.
+	Idle []string
+	// Optional means that the Vault exists only for a test, so that the lack of a backup is a warning.
+	Optional bool
 	// Result has the places that could not be read, and the coverage.
 	assess.Result
 }
 
-// incomplete reports whether a request failed, so that there may be other sources.
-func (s Search) incomplete() bool { return len(s.Gaps) > 0 }
+// incomplete reports whether a request failed or a list was too long, so that there may be other sources.
+func (s Search) incomplete() bool {
+	return len(s.Gaps) > 0 || slices.ContainsFunc(s.Coverage, func(c report.Coverage) bool { return c.Checked < c.Total })
+}
 
 // Merge adds the results of other searches.
 func (s *Search) Merge(others ...Search) {
 	for _, other := range others {
 		s.Sources = append(s.Sources, other.Sources...)
 		s.Unrecognized = append(s.Unrecognized, other.Unrecognized...)
+		s.Idle = append(s.Idle, other.Idle...)
 		s.Add(other.Result)
 	}
 }
@@ -72,15 +83,32 @@ func (s Search) Newest() (newest time.Time) {
 	return newest
 }
 
-// Unseen returns the names of the sources, unless one of them proves that a backup exists.
-func (s Search) Unseen() (names []string) {
+// RestoreTest returns how to prove that the sources make usable backups, or "" if one of them proves that itself.
+func (s Search) RestoreTest() string {
+	var snapshots, copies []string
 	for _, source := range s.Sources {
-		if source.Verified {
-			return nil
+		switch {
+		case source.Verified:
+			return ""
+		case source.CopiesStorage:
+			copies = append(copies, source.Name)
+		default:
+			snapshots = append(snapshots, source.Name)
 		}
-		names = append(names, source.Name)
 	}
-	return names
+	if len(snapshots) > 0 {
+		return "run `vaultproof drill` on what " + english.List(snapshots) + " wrote"
+	}
+	return "restore what " + english.List(copies) + " wrote in an isolated cluster, and unseal that Vault"
+}
+
+// IdleWorkloads warns if only the name of a workload suggests that the Vault has a backup. It is for manifests, which
+// cannot show that there is none.
+func (s Search) IdleWorkloads(settings target.FileBackup) (result assess.Result) {
+	if len(s.Idle) > 0 && len(s.Sources) == 0 && settings.External == "" && !s.incomplete() {
+		result.WarnOf(NoBackup, "%s", s.noneFound())
+	}
+	return result
 }
 
 // Destinations warns if all backups are lost together with the cluster.
@@ -104,46 +132,57 @@ var (
 		ID: "backup-stays-in-cluster", Problem: "Vault's backups never leave the cluster",
 		Fix: "Upload them to object storage, or set backup.external in the target file if something else copies them.",
 	}
+	// NoBackup means that a complete search found nothing that backs up the Vault.
+	NoBackup = conformance.Cause{
+		ID: "no-backup", Problem: "No backup of this Vault was found",
+		Fix: "Schedule a backup, such as Raft snapshots. If you have one that was not found, describe it as " +
+			"backup.external in the target file.",
+	}
 	noRecentBackup = conformance.Cause{ID: "no-recent-backup", Legacy: true}
 	backupFails    = conformance.Cause{ID: "backup-fails", Legacy: true}
 	backupOverdue  = conformance.Cause{ID: "backup-overdue", Legacy: true}
-	noBackup       = conformance.Cause{
-		ID: "no-backup", Problem: "No backup of this Vault was found",
-		Fix: "Schedule a backup, such as Raft snapshots, or set backup.external in the target file.",
-	}
-	noBackupYet = conformance.Cause{ID: "no-backup-yet", Fix: "Run it once now, and check that it succeeds."}
-	suspended   = conformance.Cause{ID: "backup-suspended", Fix: "Resume it, or delete it if another backup has replaced it."}
-	uncertain   = conformance.Cause{ID: "backup-uncertain", Fix: "Read its log, and confirm that its newest backup is complete."}
+	noBackupYet    = conformance.Cause{ID: "no-backup-yet", Fix: "Run it once now, and check that it succeeds."}
+	suspended      = conformance.Cause{ID: "backup-suspended", Fix: "Resume it, or delete it if another backup has replaced it."}
+	uncertain      = conformance.Cause{ID: "backup-uncertain", Fix: "Read its log, and confirm that its newest backup is complete."}
 )
 
-const foundNone = "no backup of this Vault was found: schedule one, such as a CronJob that runs vault operator raft " +
-	"snapshot save, or declare an existing one as backup.external in the target file"
+func (s Search) noneFound() string {
+	if len(s.Idle) == 0 {
+		return "no backup of this Vault was found in its pods, CronJobs, Deployments or Velero Schedules"
+	}
+	return fmt.Sprintf("%s %s no backup, because no command saves a snapshot or copies Vault's data, and no other backup "+
+		"of this Vault was found", english.List(s.Idle), english.Plural(len(s.Idle), "makes", "make"))
+}
+
+// withoutSource returns the result if nothing was found that backs up the Vault.
+func (s Search) withoutSource(settings target.FileBackup) (result assess.Result) {
+	switch {
+	case settings.External != "":
+		return result
+	case s.incomplete():
+		// An audit excuses some denied requests, but not this conclusion.
+		result.Unchecked("whether this Vault has a backup", errors.New("the search is incomplete, and has found none so far"))
+	case settings.MaxAge != "":
+		required := noRecentBackup
+		required.Problem, required.Fix = NoBackup.Problem, NoBackup.Fix
+		result.Fail(required, "%s", s.noneFound())
+	case s.Optional:
+		result.WarnOf(NoBackup, "%s", s.noneFound())
+	default:
+		result.Fail(NoBackup, "%s", s.noneFound())
+	}
+	result.Add(assess.Result{Warnings: s.Unrecognized})
+	return result
+}
 
 // Evaluate applies the schedules of the sources, and the settings of the target file.
 func (s Search) Evaluate(settings target.FileBackup, now time.Time) (result assess.Result) {
 	result.Add(s.Result)
-	maxAge := settings.MaxAge.Or(0)
 	if len(s.Sources) == 0 {
-		if settings.External != "" {
-			return result
-		}
-		switch {
-		case !s.incomplete() && maxAge > 0:
-			required := noRecentBackup
-			required.Problem, required.Fix = noBackup.Problem, noBackup.Fix
-			result.Fail(required, foundNone)
-		case !s.incomplete():
-			result.WarnOf(noBackup, foundNone)
-		case maxAge > 0:
-			result.Unchecked("backup.maxAge", errors.New("the places that could be read have no backup"))
-		default:
-			unproven := noBackup
-			unproven.Problem = "No backup of this Vault was found where the run could search"
-			result.WarnOf(unproven, "the places that could be read have no backup of this Vault")
-		}
-		result.Add(assess.Result{Warnings: s.Unrecognized})
+		result.Add(s.withoutSource(settings))
 		return result
 	}
+	maxAge := settings.MaxAge.Or(0)
 	// Only a backup that is known to be within backup.maxAge excuses a missed schedule.
 	recent := maxAge > 0 && now.Sub(s.Newest()) <= maxAge
 	hasOther := settings.External != "" || s.incomplete() || slices.ContainsFunc(s.Sources, func(source Source) bool { return !source.Suspended })

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -22,15 +21,22 @@ import (
 
 // CronJobs finds the CronJobs in all namespaces that back up the Vault.
 func (v Vault) CronJobs(ctx context.Context, client kubernetes.Interface) (search Search) {
-	var found []*batchv1.CronJob
+	type backupJob struct {
+		*batchv1.CronJob
+		does activity
+	}
+	var found []backupJob
 	pods := map[types.NamespacedName]podspec.Pod{} // of the CronJobs that have to do with Vault or with backups
 	visit := func(job *batchv1.CronJob) error {
-		pod, ours := v.recognize(ctx, client, &search, "CronJob", job.ObjectMeta, job.Spec.JobTemplate.Spec.Template.Spec)
-		if pod.Namespace != "" {
-			pods[types.NamespacedName{Namespace: job.Namespace, Name: job.Name}] = pod
+		w := workload{namespace: job.Namespace, name: job.Name, spec: job.Spec.JobTemplate.Spec.Template.Spec}
+		name := "CronJob " + job.Namespace + "/" + job.Name
+		search.Unchecked("whether "+name+" is a backup of this Vault", w.load(ctx, client, v.Namespace))
+		if w.pod.Namespace != "" {
+			pods[types.NamespacedName{Namespace: job.Namespace, Name: job.Name}] = w.pod
 		}
-		if ours {
-			found = append(found, job)
+		does := v.recognize(&search, name, w)
+		if does >= takesSnapshots {
+			found = append(found, backupJob{job, does})
 		}
 		return nil
 	}
@@ -43,15 +49,15 @@ func (v Vault) CronJobs(ctx context.Context, client kubernetes.Interface) (searc
 	search.Unchecked("for backup CronJobs", err)
 	search.Cover(coverage)
 	for _, cronJob := range found {
-		jobs, coverage, err := jobsOf(ctx, client, cronJob)
-		source := cronJobSource(cronJob, jobs)
+		jobs, coverage, err := jobsOf(ctx, client, cronJob.CronJob)
+		source := cronJobSource(cronJob.CronJob, jobs)
 		where, claims := localDestination(pods[types.NamespacedName{Namespace: cronJob.Namespace, Name: cronJob.Name}])
 		for _, other := range pods {
 			if other.Namespace == cronJob.Namespace && exports(other, claims) {
 				where = ""
 			}
 		}
-		source.Local = where
+		source.Local, source.CopiesStorage = where, cronJob.does == copiesStorage
 		search.Unchecked("the Jobs of "+source.Name, err)
 		search.Cover(coverage)
 		search.Sources = append(search.Sources, source)
@@ -71,51 +77,17 @@ func jobsOf(ctx context.Context, client kubernetes.Interface, cronJob *batchv1.C
 	return jobs, coverage, err
 }
 
-// Agents finds snapshot agents that run continuously, in Vault's pods or as a Deployment in its namespace.
-func (v Vault) Agents(ctx context.Context, client kubernetes.Interface) (search Search) {
-	add := func(name string) {
-		search.Sources = append(search.Sources, Source{
-			Name: name, AgeUnknown: true,
-			Caveat: "it appears to take snapshots, but Kubernetes does not record whether they succeed; monitor the age of the newest snapshot",
-		})
+// recognize returns what a loaded workload does, and records why it is no backup if it resembles one.
+func (v Vault) recognize(search *Search, name string, w workload) activity {
+	does, otherHost := v.activityOf(w)
+	if does == idle {
+		search.Idle = append(search.Idle, name)
 	}
-	pod := v.Pods[0]
-	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-		w := workload{namespace: v.Namespace, name: c.Name, spec: corev1.PodSpec{Containers: []corev1.Container{c}}}
-		if !namesUpkeep.MatchString(c.Name) && slices.ContainsFunc(w.names(), namesBackup.MatchString) {
-			add(fmt.Sprintf("container %s of Vault's pods", c.Name))
-		}
-	}
-	_, err := walk.List(ctx, "Deployments", client.AppsV1().Deployments(v.Namespace).List, metav1.ListOptions{}, func(d *appsv1.Deployment) error {
-		running := d.Spec.Replicas == nil || *d.Spec.Replicas > 0
-		w := workload{name: d.Name, spec: d.Spec.Template.Spec}
-		if !running || !slices.ContainsFunc(w.names(), namesBackup.MatchString) {
-			return nil
-		}
-		pod, ours := v.recognize(ctx, client, &search, "Deployment", d.ObjectMeta, w.spec)
-		if ours {
-			add("Deployment " + d.Namespace + "/" + d.Name)
-			search.Sources[len(search.Sources)-1].Local, _ = localDestination(pod)
-		}
-		return nil
-	})
-	search.Unchecked("for snapshot agents", err)
-	return search
-}
-
-// recognize reports whether a workload backs up the Vault. It returns its pod, unless that is unrelated to Vault.
-func (v Vault) recognize(ctx context.Context, client kubernetes.Interface, search *Search, kind string, object metav1.ObjectMeta,
-	spec corev1.PodSpec,
-) (podspec.Pod, bool) {
-	w := workload{namespace: object.Namespace, name: object.Name, spec: spec}
-	err := w.load(ctx, client, v.Namespace)
-	ours, otherHost := v.backsUp(w)
-	name := kind + " " + w.namespace + "/" + w.name
-	search.Unchecked("whether "+name+" is a backup of this Vault", err)
 	if otherHost != "" && w.namespace == v.Namespace {
-		search.Unrecognized = append(search.Unrecognized, fmt.Sprintf("%s backs up a Vault at %s: if that is this Vault, add the host to ingress in the target file", name, otherHost))
+		search.Unrecognized = append(search.Unrecognized,
+			fmt.Sprintf("%s backs up a Vault at %s: if that is this Vault, add the host to ingress in the target file", name, otherHost))
 	}
-	return w.pod, ours
+	return does
 }
 
 // cronJobSource evaluates a CronJob and the Jobs that it still has.
@@ -136,7 +108,8 @@ func cronJobSource(cronJob *batchv1.CronJob, jobs []*batchv1.Job) Source {
 		switch failed := cmp.Or(condition(job, batchv1.JobFailed), condition(job, batchv1.JobFailureTarget)); {
 		case failed != nil && failed.LastTransitionTime.After(failedAt):
 			failedAt = failed.LastTransitionTime.Time
-			source.Failure = fmt.Sprintf("its last Job, %s, failed at %s (%s); see kubectl logs -n %s job/%s", job.Name, failedAt.UTC().Format(time.RFC3339), failed.Reason, job.Namespace, job.Name)
+			source.Failure = fmt.Sprintf("its last Job, %s, failed at %s (%s); see kubectl --context CONTEXT logs -n %s job/%s",
+				job.Name, failedAt.UTC().Format(time.RFC3339), failed.Reason, job.Namespace, job.Name)
 		case failed == nil && job.Status.Failed > 0 && job.Status.CompletionTime == nil:
 			source.Caveat = fmt.Sprintf("Job %s is retrying after %d failed pods", job.Name, job.Status.Failed)
 		}

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"cmp"
+	"fmt"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"sigs.k8s.io/yaml"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
@@ -125,18 +128,86 @@ func TestCronJobResults(t *testing.T) {
 }
 
 func TestNoBackup(t *testing.T) {
+	const none = "no backup of this Vault was found"
 	other := cronJob(t, "prod", "snapshot", save+`, env: [{name: VAULT_ADDR, value: "https://vault.example.com"}]`, "")
 	search := vault.CronJobs(t.Context(), fake.NewClientset(other))
-	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "no backup of this Vault was found")
-	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "backs up a Vault at vault.example.com")
+	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), none, "backs up a Vault at vault.example.com")
 	assesstest.Want(t, search.Evaluate(target.FileBackup{External: "disk snapshots"}, now), "", "")
+	assesstest.Want(t, Search{Optional: true}.Evaluate(target.FileBackup{}, now), "", none)
+	assesstest.Want(t, Search{Optional: true}.Evaluate(target.FileBackup{MaxAge: "1d"}, now), none, "")
+
+	search.Cover(report.Coverage{What: "CronJobs", Checked: 20_000, Total: 20_001})
+	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "cannot check whether this Vault has a backup")
 }
 
-func TestAgent(t *testing.T) {
-	agent := &appsv1.Deployment{Namespace: "prod", Name: "agent"}
-	agent.Spec.Template.Spec.Containers = []corev1.Container{{Image: "example.com/vault-raft-snapshot-agent:1"}}
-	search := vault.Agents(t.Context(), fake.NewClientset(agent))
-	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "Deployment prod/agent: it appears to take snapshots")
+func TestAJobCountsForWhatItDoes(t *testing.T) {
+	const (
+		login = "export VAULT_TOKEN=$(vault write -field=token auth/kubernetes/login role=vault-snapshot jwt=@/token); "
+		data  = "{name: d, persistentVolumeClaim: {claimName: data-vault-0}}"
+		path  = ", env: [{name: API, value: sys/storage/raft/snapshot}]"
+	)
+	script := func(text string) string { return fmt.Sprintf("command: [sh, -c, %q]", text) }
+	for name, c := range map[string]struct {
+		name, container, volumes string
+		want                     activity
+	}{
+		"only the status":           {container: script(login + "vault status"), want: idle},
+		"a login with curl":         {container: script("curl -d @/login.json $VAULT_ADDR/v1/auth/kubernetes/login"), want: idle},
+		"a comment":                 {container: script("vault status # vault operator raft snapshot save /s"), want: idle},
+		"a message":                 {container: script("echo 'to do: vault operator raft snapshot save'; date"), want: idle},
+		"a function that is unused": {container: script("save() { vault operator raft snapshot save /s; }; vault status"), want: idle},
+		"a look at the volume":      {container: script("du -s /data"), volumes: data, want: idle},
+		"a copy of the volume":      {container: script("cp -r /data /copy"), volumes: data, want: copiesStorage},
+		"a snapshot":                {container: script(login + "vault operator raft snapshot save /s"), want: takesSnapshots},
+		"a continued line":          {container: script("vault operator raft \\\n  snapshot save /s"), want: takesSnapshots},
+		"the path in a variable":    {container: script("curl -o /s $VAULT_ADDR/v1/$API") + path, want: takesSnapshots},
+		"a script of the image":     {container: script(login + "/backup.sh"), want: takesSnapshots},
+		"restore in its name":       {name: "save-and-restore", container: save, want: takesSnapshots},
+	} {
+		t.Run(name, func(t *testing.T) {
+			job := cronJob(t, "prod", cmp.Or(c.name, "vault-snapshot"), c.container, c.volumes)
+			search := vault.CronJobs(t.Context(), fake.NewClientset(job))
+			if c.want != idle {
+				if len(search.Sources) != 1 || search.Sources[0].CopiesStorage != (c.want == copiesStorage) {
+					t.Errorf("got %+v, want one backup that copies the storage: %t", search, c.want == copiesStorage)
+				}
+				return
+			}
+			const none = "CronJob prod/vault-snapshot makes no backup"
+			assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), none, "")
+			assesstest.Want(t, search.IdleWorkloads(target.FileBackup{}), "", none)
+			assesstest.Want(t, search.Destinations(target.FileBackup{}), "", "")
+		})
+	}
+}
+
+func TestAgentsCountForWhatTheyDo(t *testing.T) {
+	const found, idles, none = "it appears to take snapshots", "makes no backup", "no backup of this Vault was found"
+	loop := func(command string) []string {
+		return []string{"sh", "-c", "while sleep 3600; do " + command + "; done"}
+	}
+	policy := `echo 'path "sys/storage/raft/snapshot" {}' | vault policy write backup -; /configure`
+	for name, c := range map[string]struct {
+		container       corev1.Container
+		defect, warning string
+	}{
+		"an agent's image": {container: corev1.Container{Name: "main", Image: "example.com/vault-raft-snapshot-agent:1"}, warning: found},
+		"any name":         {container: corev1.Container{Name: "main", Command: loop("vault operator raft snapshot save /s")}, warning: found},
+		"only the name":    {container: corev1.Container{Name: "vault-backup", Command: loop("vault status")}, defect: idles},
+		"a policy":         {container: corev1.Container{Name: "main", Command: loop(policy)}, defect: none},
+	} {
+		t.Run(name, func(t *testing.T) {
+			deployment := &appsv1.Deployment{Namespace: "prod", Name: c.container.Name}
+			deployment.Spec.Template.Spec.Containers = []corev1.Container{c.container}
+			search := vault.Agents(t.Context(), fake.NewClientset(deployment))
+			assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), c.defect, c.warning)
+
+			withSidecar := vault
+			withSidecar.Pods = []corev1.Pod{{Spec: deployment.Spec.Template.Spec}}
+			search = withSidecar.Agents(t.Context(), fake.NewClientset())
+			assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), c.defect, c.warning)
+		})
+	}
 }
 
 func TestAFailedDrillIsADefect(t *testing.T) {
@@ -153,7 +224,7 @@ func TestAFailedDrillIsADefect(t *testing.T) {
 		defect string
 	}{
 		"not run yet":       {},
-		"failed":            {[]runtime.Object{job("bad", batchv1.JobFailed, time.Hour)}, "kubectl logs -n " + vault.Namespace + " job/bad"},
+		"failed":            {[]runtime.Object{job("bad", batchv1.JobFailed, time.Hour)}, "kubectl --context CONTEXT logs -n " + vault.Namespace + " job/bad"},
 		"recovered":         {jobs: []runtime.Object{job("bad", batchv1.JobFailed, day), job("good", batchv1.JobComplete, time.Hour)}},
 		"a chosen snapshot": {jobs: []runtime.Object{job("verify", batchv1.JobFailed, time.Hour, corev1.EnvVar{Name: "FROM", Value: "a"})}},
 	} {

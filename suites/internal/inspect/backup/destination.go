@@ -20,23 +20,29 @@ var (
 	sendsFile = regexp.MustCompile(`\s(-[a-zA-Z]*[TF]|--upload-file|--form|--data-binary|--post-file|--body-file)\b|\s["']?@|\b(s3|gs)://|\b(rclone|scp)\s`)
 )
 
+// localCalls returns all commands of a pod. known is false if an image or a program may do more than they show.
+func localCalls(pod podspec.Pod) (calls []podspec.Call, known bool) {
+	for _, c := range podspec.Containers(&pod.Spec) {
+		if len(c.Command) == 0 && len(c.Args) == 0 { // the image decides
+			return nil, false
+		}
+		calls = append(calls, pod.Calls(*c, podspec.Main.Command(*c))...)
+	}
+	unknown := func(call podspec.Call) bool {
+		return call.Program() != "" && !slices.Contains(localPrograms, call.Program())
+	}
+	return calls, len(calls) > 0 && !slices.ContainsFunc(calls, unknown)
+}
+
 // localDestination describes where a pod leaves its backups if they provably stay in the cluster, and lists the PVCs among
 // those places. It returns "" if any program may upload them, or if a volume may be external storage.
 func localDestination(pod podspec.Pod) (where string, claims []string) {
-	if len(pod.Spec.Containers) == 0 {
+	calls, known := localCalls(pod)
+	if !known || slices.ContainsFunc(calls, func(call podspec.Call) bool { return sendsFile.MatchString(call.Text) }) {
 		return "", nil
 	}
 	var places []string
 	for _, c := range podspec.Containers(&pod.Spec) {
-		if len(c.Command) == 0 && len(c.Args) == 0 { // the image decides
-			return "", nil
-		}
-		for _, call := range pod.Calls(*c, podspec.Main.Command(*c)) {
-			known := slices.Contains(localPrograms, call.Program()) || call.Program() == ""
-			if !known || sendsFile.MatchString(call.Text) {
-				return "", nil
-			}
-		}
 		for _, mount := range c.VolumeMounts {
 			switch v := podspec.VolumeNamed(pod.Spec, mount.Name); {
 			case mount.ReadOnly, isTransient(v.VolumeSource):

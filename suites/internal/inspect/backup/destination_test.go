@@ -46,11 +46,23 @@ func TestAJobThatExitsWithZeroIsNoBackupThatWasSeen(t *testing.T) {
 	job := cronJob(t, "prod", "snapshot", save, "")
 	job.Status.LastSuccessfulTime = new(ago(time.Hour))
 	search := vault.CronJobs(t.Context(), fake.NewClientset(job))
-	if got := strings.Join(search.Unseen(), ""); got != "CronJob prod/snapshot" {
-		t.Errorf("got %q, want the CronJob", got)
+	if got := search.RestoreTest(); got != "run `vaultproof drill` on what CronJob prod/snapshot wrote" {
+		t.Errorf("got %q, want a drill of the CronJob's snapshot", got)
 	}
 	search.Sources = append(search.Sources, Source{Name: "sidecar", Verified: true})
-	if got := search.Unseen(); got != nil {
+	if got := search.RestoreTest(); got != "" {
 		t.Errorf("with a verified source, got %q", got)
+	}
+}
+
+func TestTheDrillIsNotAdvisedForCopiesOfTheVolume(t *testing.T) {
+	api, client := veleroWith(t, "", backupOf(0, "phase: Completed"), dataUpload("data-vault-0", "Completed"))
+	search := vault.Velero(t.Context(), api, client)
+	if got := search.RestoreTest(); !strings.HasPrefix(got, "restore what Velero Schedule velero/daily wrote") {
+		t.Errorf("got %q, want a restore with Velero", got)
+	}
+	search.Sources = append(search.Sources, Source{Name: "agent"})
+	if got := search.RestoreTest(); got != "run `vaultproof drill` on what agent wrote" {
+		t.Errorf("got %q, want a drill of only the snapshots", got)
 	}
 }

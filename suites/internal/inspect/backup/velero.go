@@ -138,7 +138,7 @@ func includes(included, excluded []string, names ...string) bool {
 func (v Vault) addSchedule(ctx context.Context, search *Search, client dynamic.Interface, schedule veleroSchedule) {
 	source := Source{
 		Name:    "Velero Schedule " + schedule.Metadata.Namespace + "/" + schedule.Metadata.Name,
-		Created: schedule.Metadata.CreationTimestamp.Time, Suspended: schedule.Spec.Paused,
+		Created: schedule.Metadata.CreationTimestamp.Time, Suspended: schedule.Spec.Paused, CopiesStorage: true,
 	}
 	backups, err := finishedBackups(ctx, search, client, schedule)
 	// attempted means that a Backup tried to copy Vault's data, and skipped that one completed without trying.

@@ -26,8 +26,10 @@ type Vault struct {
 }
 
 var (
-	// snapshotCall matches the snapshot operation in the CLI, the HTTP API and common client libraries.
-	snapshotCall = regexp.MustCompile(`raft\s+snapshot\s+(-\S+\s+)*save|storage/raft/snapshot($|[^-\w])|take_raft_snapshot|RaftSnapshot(WithContext)?\(`)
+	// saveCall matches the command that saves a snapshot, and the same in common client libraries.
+	saveCall = regexp.MustCompile(`raft[\s\\]+snapshot[\s\\]+(-\S+[\s\\]+)*save|take_raft_snapshot|RaftSnapshot(WithContext)?\(`)
+	// snapshotCall also matches the path in the HTTP API, which a restore and a policy have too.
+	snapshotCall = regexp.MustCompile(saveCall.String() + `|storage/raft/snapshot($|[^-\w])`)
 	// dumpCalls match the backup tools of external storage, by storage type.
 	dumpCalls = map[string]*regexp.Regexp{
 		"postgresql": regexp.MustCompile(`pg_dump|pg_basebackup`),
@@ -37,6 +39,8 @@ var (
 		"mongodb":    regexp.MustCompile(`mongodump`),
 	}
 	copyCall = regexp.MustCompile(`\b(tar|rsync|rclone|restic|borg|kopia)\b`)
+	// readsFiles are the localPrograms that can copy a mounted volume.
+	readsFiles = strings.Fields(`cat cp find xargs tar gzip xz zstd gpg age curl wget`)
 	// printed matches comments and lines that only print text.
 	printed = regexp.MustCompile(`(?m)^\s*(#.*|(echo|printf)\s[^|;&$\n]*)$`)
 
@@ -93,7 +97,7 @@ func (w *workload) load(ctx context.Context, client kubernetes.Interface, vaultN
 	if w.namespace != vaultNamespace && !mentionsVault.MatchString(own) && !namesBackup.MatchString(own) {
 		return nil
 	}
-	w.pod = podspec.Pod{Namespace: w.namespace, Spec: w.spec}
+	w.pod.Namespace, w.pod.Spec = w.namespace, w.spec
 	pod := &w.pod
 	err = pod.Read(ctx, client, podspec.ConfigMap, podspec.References(w.spec, w.namespace))
 	for _, c := range w.containers() {
@@ -115,32 +119,77 @@ func (w *workload) load(ctx context.Context, client kubernetes.Interface, vaultN
 	return err
 }
 
-// backsUp reports whether a workload backs up this Vault. If it backs up a Vault at an address that is not known as
-// this one, it returns that host.
-func (v Vault) backsUp(w workload) (ours bool, otherHost string) {
+// activity is what a workload does for the backups of a Vault.
+type activity int
+
+const (
+	unrelated activity = iota
+	// idle is a workload that resembles a backup, but whose commands make none.
+	idle
+	takesSnapshots
+	copiesStorage
+)
+
+// namedBackup reports whether the name of the workload or of an image suggests a backup, and also matches a pattern, if
+// one is given.
+func (w workload) namedBackup(also *regexp.Regexp) bool {
+	return !namesUpkeep.MatchString(w.name) && slices.ContainsFunc(w.names(), func(name string) bool {
+		return namesBackup.MatchString(name) && (also == nil || also.MatchString(name))
+	})
+}
+
+// activityOf determines whether a workload backs up this Vault. If it backs up a Vault at an address that is not known
+// as this one, it returns that host. A name counts only if the commands do not show what the workload does.
+func (v Vault) activityOf(w workload) (_ activity, otherHost string) {
 	local := w.namespace == v.Namespace
-	namedBackup := func(also *regexp.Regexp) bool {
-		return !namesUpkeep.MatchString(w.name) && slices.ContainsFunc(w.names(), func(name string) bool {
-			return namesBackup.MatchString(name) && (also == nil || also.MatchString(name))
-		})
-	}
 	if !snapshotCall.MatchString(w.commands) {
 		for storage, call := range dumpCalls {
-			if call.MatchString(w.commands) { // it may use Vault for its credentials
-				return storage == v.Storage && local && mentionsVault.MatchString(w.name+" "+w.commands+" "+w.settings), ""
+			if !call.MatchString(w.commands) {
+				continue
+			}
+			if storage == v.Storage && local && mentionsVault.MatchString(w.name+" "+w.commands+" "+w.settings) {
+				return copiesStorage, ""
+			}
+			return unrelated, "" // it may use Vault for its credentials
+		}
+		if local && mountsClaim(w.spec.Volumes, v.Claims) && (w.namedBackup(nil) || copyCall.MatchString(w.commands)) {
+			return v.unlessIdle(w, copiesStorage), ""
+		}
+		if !w.namedBackup(mentionsVault) && !(local && w.namedBackup(nil) && addressSetting.MatchString(w.settings)) {
+			return unrelated, ""
+		}
+	}
+	if strings.Contains(w.name, "restore") && !saveCall.MatchString(w.commands) { // it uploads a snapshot to the same API path
+		return unrelated, ""
+	}
+	ours, otherHost := v.addressedBy(w)
+	if !ours {
+		return unrelated, otherHost
+	}
+	return v.unlessIdle(w, takesSnapshots), ""
+}
+
+// unlessIdle returns what a workload appears to do, unless all its commands are known, and none can save Vault's data.
+func (v Vault) unlessIdle(w workload, apparent activity) activity {
+	calls, known := localCalls(w.pod)
+	hasData, dump := w.namespace == v.Namespace && mountsClaim(w.spec.Volumes, v.Claims), dumpCalls[v.Storage]
+	maySave := func(call podspec.Call) bool {
+		program := call.Program()
+		return program != "echo" && program != "printf" && snapshotCall.MatchString(call.Text) ||
+			dump != nil && dump.MatchString(call.Text) || hasData && slices.Contains(readsFiles, program) ||
+			slices.Contains(call.Words, "agent") // Vault Agent runs the commands in its configuration
+	}
+	if !known || slices.ContainsFunc(calls, maySave) {
+		return apparent
+	}
+	for _, c := range w.containers() { // a command may take its arguments from a variable
+		for _, variable := range w.pod.Variables(c) {
+			if snapshotCall.MatchString(variable.Value) {
+				return apparent
 			}
 		}
-		if local && mountsClaim(w.spec.Volumes, v.Claims) && (namedBackup(nil) || copyCall.MatchString(w.commands)) {
-			return true, ""
-		}
-		if !namedBackup(mentionsVault) && !(local && namedBackup(nil) && addressSetting.MatchString(w.settings)) {
-			return false, ""
-		}
 	}
-	if strings.Contains(w.name, "restore") { // it uploads a snapshot to the same API path
-		return false, ""
-	}
-	return v.addressedBy(w)
+	return idle
 }
 
 // mountsClaim reports whether one of the volumes is one of the PVCs.
