@@ -29,6 +29,15 @@ func TestKubeconfigSelectsVaultsCluster(t *testing.T) {
 	g.Expect(path).NotTo(BeAnExistingFile())
 }
 
+func TestOptionsMustSelectOneOfSeveralContexts(t *testing.T) {
+	g, o := NewWithT(t), Options{Kubeconfig: filepath.Join(t.TempDir(), "config"), Yes: true}
+	const text = "{current-context: production, contexts: [{name: production}, {name: staging}]}"
+	g.Expect(os.WriteFile(o.Kubeconfig, []byte(text), 0o600)).To(Succeed())
+	g.Expect(o.validate()).To(MatchError(ContainSubstring("Options.Context")))
+	o.Context = "staging"
+	g.Expect(o.validate()).To(Succeed())
+}
+
 func TestApplyRefusesAPodThatUnreachableWouldNotBlock(t *testing.T) {
 	v, test := handle(t), &fakeT{}
 	v.usage.unreachable.Store(true)

@@ -24,6 +24,9 @@ type Options struct {
 	Settings *Settings
 	// Manifests is a file or directory of rendered manifests, which the test runs on kind instead of the hardened stack.
 	Manifests string
+	// Unseal makes vaultproof unseal restarted pods instead of the unsealer in Manifests. Without it, an unsealer that
+	// cannot work on kind makes a verdict on faults inconclusive.
+	Unseal bool
 	// Namespace is Vault's namespace. The default is that of Stack or Manifests, or of the only Vault in your cluster.
 	// On kind, a hardened stack outside the namespace "vault" is removed unless Keep is set. It has no ingress, and
 	// Certify cannot inject key store faults or test tenants there.
@@ -94,6 +97,8 @@ func (o Options) validate() error {
 		return errors.New("Options.Patches change only the hardened stack on kind: omit Context, Kubeconfig and Manifests")
 	case !onKind && o.Manifests != "":
 		return errors.New("Options.Manifests run only on kind: omit Context and Kubeconfig")
+	case o.Unseal && o.Manifests == "":
+		return errors.New("Options.Unseal applies only to Manifests: set that, or omit it")
 	case !onKind && o.Fill != "":
 		return errors.New("Options.Fill writes only to a test Vault on kind: omit Context and Kubeconfig")
 	case !existing && o.TargetFile != "":
@@ -116,5 +121,8 @@ func (o Options) validate() error {
 		return fmt.Errorf("Options.RecoveryTimeout is %s: set a positive value of at most %s", o.RecoveryTimeout, maxRecoveryTimeout)
 	}
 	_, err := o.Settings.patches()
-	return err
+	if err != nil || onKind {
+		return err
+	}
+	return o.selection().RequireContext()
 }

@@ -220,7 +220,7 @@ func (o Options) newSandbox(ctx context.Context) (*sandbox.Sandbox, error) {
 		return nil, fmt.Errorf("reading Options.Manifests: %w", err)
 	}
 	return sandbox.New(ctx, set, sandbox.Options{
-		Namespace: o.Namespace, VaultVersion: o.VaultVersion, Images: images.Auto, Registry: o.Registry,
+		Namespace: o.Namespace, VaultVersion: o.VaultVersion, Images: images.Auto, Registry: o.Registry, Unseal: o.Unseal,
 	})
 }
 
