@@ -74,11 +74,7 @@ func writeAccepted(t *testing.T, findings []expect.Result) (path string) {
 	var accepted []report.Acceptance
 	until := time.Now().AddDate(0, 0, 7).Format(time.DateOnly)
 	for _, id := range expect.Checks(findings) {
-		acceptance := report.Acceptance{Check: id, Reason: "a default of the chart", Owner: "its owner", Until: until}
-		if id == "OPS-36" { // an acceptance of the entire check does not cover this cause
-			acceptance.Cause = "no-backup"
-		}
-		accepted = append(accepted, acceptance)
+		accepted = append(accepted, report.Acceptance{Check: id, Reason: "a default of the chart", Owner: "its owner", Until: until})
 	}
 	text, err := yaml.Marshal(accepted)
 	harness.Must(t, err)

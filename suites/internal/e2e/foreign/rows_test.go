@@ -20,7 +20,8 @@ type row struct {
 var rows = []row{
 	{
 		// A single pod needs no spreading, has no disruption budget or Role, and never redirects.
-		setup: thirdparty.Standalone, entire: true, passing: "RES-14", quiet: "ACT-01 BOOT-01 RES-03",
+		// The run recognizes a test Vault on its own kind cluster, whose lack of a backup is only a warning.
+		setup: thirdparty.Standalone, entire: true, passing: "RES-14", quiet: "ACT-01 BOOT-01 OPS-36 RES-03",
 		findings: []expect.Result{
 			expect.Fails("ACT-03", "service-publishes-unready-pods").On("Service vault"),
 			expect.Fails("ISO-04", "unrestricted-pods-admitted"),
@@ -28,7 +29,6 @@ var rows = []row{
 			expect.Fails("ISO-06", "no-network-policy"),
 			expect.Fails("ISO-08", expect.Other), // nothing limits core dumps
 			expect.Fails("OPS-02", "no-audit-device").Formerly(expect.Other),
-			expect.Fails("OPS-36", "no-backup"),
 			expect.Fails("TLS-08", "verification-skipped/readinessProbe"),
 		},
 	},
