@@ -131,7 +131,7 @@ func (s *site) loseVolumes(book runbook) (w writes) {
 
 func (s *site) requireDiagnosis(book runbook) {
 	status := func() (sidecar.Status, error) { return sidecar.ReadPod(s.t.Context(), s.vault.Target, book.survivor) }
-	command := strings.Replace(book.recover, "exec -n vault", "-n vault exec", 1)
+	command := strings.Replace(book.recover, "exec -n vault", "--context CONTEXT -n vault exec", 1)
 	s.Eventually(status, timeout, time.Second).Should(HaveField("Why", HaveSuffix(command)))
 }
 
