@@ -67,7 +67,7 @@ esac`,
 esac`,
 	"vaultproof": `echo "vaultproof $*" >>"$DESK/calls"
 [[ $1 != deploy ]] || printf '{"holder":"vault-%s.vault@old"}\n' 0 1 >"$DESK/claim"
-[[ $1 != deploy ]] || [[ -s $5 ]]`,
+[[ $1 != deploy ]] || [[ -s $7 ]]`,
 	"gke-gcloud-auth-plugin": "",
 }
 
