@@ -94,8 +94,8 @@ func (c *Claim) Meets(d Demand, now time.Time) error {
 		return fmt.Errorf("is for a run that injected %s of the faults of profile %s: "+
 			"repeat it with the built-in profile, on a Vault to which its faults apply", []string{"none", "only one"}[len(injected)], profile)
 	case leftOut >= 0: // earlier releases certified such a run
-		return fmt.Errorf("is for a run that left out %s (%s): install Chaos Mesh, apply the roles that "+
-			"`vaultproof setup failover --chaos-mesh` prints, and repeat the run",
+		return fmt.Errorf("is for a run that left out %s (%s): only a run with those faults certifies Vault, and they "+
+			"require Chaos Mesh and the roles that `vaultproof setup failover --chaos-mesh` prints",
 			strings.Join(c.Run.LeftOut[leftOut].Checks, ", "), c.Run.LeftOut[leftOut].Reason)
 	case (d.From != "" || d.To != "") && from == "":
 		return fmt.Errorf("is for profile %s, but evidence of an upgrade is required", profile)

@@ -40,6 +40,9 @@ func startCloudStorage(t *testing.T, names ...string) { startCloudStorageWith(t,
 func startCloudStorageWith(t *testing.T, contents map[string][]byte, names ...string) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /storage/v1/b/backups/o/{name}", func(w http.ResponseWriter, r *http.Request) {
+		if r.PathValue("name") == "denied" {
+			w.WriteHeader(http.StatusForbidden)
+		}
 		_, _ = w.Write(contents[r.PathValue("name")])
 	})
 	mux.HandleFunc("GET /storage/v1/b/backups/o", func(w http.ResponseWriter, r *http.Request) {
@@ -84,7 +87,8 @@ func TestTheNewestBackupIsSelected(t *testing.T) {
 func TestTheNewestSnapshotIsSelectedByItsContent(t *testing.T) {
 	sound := soundSnapshot(t)
 	contents := map[string][]byte{"before-upgrade.snap": sound, "backup-08": sound, "backup-09": sound, "cut": sound[:2000],
-		"backup.gpg": sound[1:], "new.snap.gpg": sound[1:], "new.snap.asc": sound[1:]}
+		"backup.gpg": sound[1:], "new.snap.gpg": sound[1:], "new.snap.asc": sound[1:],
+		"job-2847-x7k2p": sound, "day-Mon": sound, "a3f1-77": sound}
 	for _, c := range []struct{ oldestFirst, want, passedOver string }{
 		{"before-upgrade.snap backup-09", "backup-09", ""},
 		{"before-upgrade.snap cut", "cut", ""},
@@ -94,6 +98,11 @@ func TestTheNewestSnapshotIsSelectedByItsContent(t *testing.T) {
 		{"before-upgrade.snap new.snap.asc", "new.snap.asc", ""},
 		{"before-upgrade.snap empty.snap", "empty.snap", ""},
 		{"backup-08 backup-09 backup-10", "backup-10", ""}, // the last run has left an empty object
+		{"job-2847-x7k2p job-2848-qwrtz", "job-2848-qwrtz", ""},
+		{"day-Mon day-Tue", "day-Tue", ""},
+		{"a3f1-77 9bc2-ef", "9bc2-ef", ""},
+		{"a3f1-77 _SUCCESS", "a3f1-77", "_SUCCESS"},
+		{"backup-09 denied", "denied", ""},
 		{"backup.gpg _SUCCESS", "backup.gpg", "_SUCCESS"},
 	} {
 		g := NewWithT(t)

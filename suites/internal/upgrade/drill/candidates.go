@@ -1,7 +1,9 @@
 package drill
 
 import (
+	"bytes"
 	"cmp"
+	"io"
 	"maps"
 	"path"
 	"regexp"
@@ -17,7 +19,8 @@ const smallestSnapshot = 4 << 10
 var (
 	// companions are the extensions of the files that a backup job writes next to a snapshot.
 	companions = strings.Fields(".sha1 .sha256 .sha256sum .sha512 .md5 .sig .asc .json .txt .log .tmp .part .partial")
-	digits     = regexp.MustCompile(`\d+`)
+	// variable matches the part of a name that changes with each run: from the first word with a digit, or the last word.
+	variable = regexp.MustCompile(`[[:alpha:]]*\d.*|[^[:alnum:]][[:alpha:]]*$`)
 )
 
 // candidates collects the objects under a prefix that may be the newest backup.
@@ -25,8 +28,7 @@ type candidates struct {
 	prefix string
 	// rank is the highest that an object has had.
 	rank int
-	// newest has one object of each series, whose names differ only in their digits. The older ones are omitted, because
-	// they would hide that the last run of their job has failed.
+	// newest has one object of each series. The older ones would hide that the last run of their job has failed.
 	newest map[string]object
 }
 
@@ -38,10 +40,20 @@ func (c *candidates) add(o object) {
 	if rank > c.rank {
 		c.rank, c.newest = rank, map[string]object{}
 	}
-	series := digits.ReplaceAllString(o.name, "0")
+	series := seriesOf(o.name)
 	if other, found := c.newest[series]; !found || newestFirst(o, other) < 0 {
 		c.newest[series] = o
 	}
+}
+
+// seriesOf returns what the names of one job's backups have in common.
+func seriesOf(name string) string {
+	extension := path.Ext(name)
+	stem := strings.TrimLeft(strings.TrimSuffix(path.Base(name), extension), "_")
+	if strings.ContainsAny(extension, "0123456789") {
+		extension = ""
+	}
+	return variable.ReplaceAllString(stem, "") + extension
 }
 
 // rankOf prefers the object that the prefix names, and then those in the folder that it names. It returns 0 for an
@@ -78,15 +90,20 @@ func (c *candidates) choose() (backup object, newer []object) {
 }
 
 // isSnapshot reports whether the name or the start of an object is that of a snapshot, which may be damaged or encrypted.
+// An object that cannot be downloaded counts as one, so that the drill reports that error and does not use an older one.
 func (o object) isSnapshot() bool {
 	if path.Ext(o.name) == ".snap" || strings.Contains(path.Base(o.name), ".snap") && o.size >= smallestSnapshot {
 		return true
 	}
 	content, err := o.open()
 	if err != nil {
-		return false
+		return true
 	}
 	defer content.Close()
-	_, err = snapshotfile.TakenAt(content)
+	start, err := io.ReadAll(io.LimitReader(content, smallestSnapshot))
+	if err != nil {
+		return true
+	}
+	_, err = snapshotfile.TakenAt(io.MultiReader(bytes.NewReader(start), content))
 	return err == nil
 }
