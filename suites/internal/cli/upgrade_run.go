@@ -55,7 +55,8 @@ does not create the service account that reads the key store, so pass a token un
 	u.addLoadFlags(cmd, &opts.Outage, &opts.TestLogins)
 	flags := cmd.Flags()
 	flags.BoolVar(&u.dryRun, "dry-run", false, "run the check, verify the preconditions and print the plan; do not change Vault or write any file")
-	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive, or the default snapshot cannot be saved; the report records that")
+	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive, or if the default "+
+		"snapshot cannot be saved outside CI; the report records that")
 	durationVar(flags, &opts.PodTimeout, "pod-timeout", 5*time.Minute, "time for a new pod to become healthy before the upgrade stops")
 	flags.StringVar(&opts.Snapshot, "snapshot", "", "save the snapshot for a rollback to this new `FILE`; required if $CI is set (default: in ~/.local/state/vaultproof/snapshots, and none on the kind cluster)")
 	flags.BoolVar(&opts.Fault, "fault", false, "kill a pod while the versions are mixed; only on the kind cluster")

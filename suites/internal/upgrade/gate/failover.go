@@ -124,8 +124,9 @@ func (g *gate) addFailover(tested *report.Report) {
 	r.Upgrade.Failover = &report.UpgradeFailover{
 		RunID: tested.RunID, Kubernetes: tested.Target.KubernetesVersion, VaultVersion: tested.Target.VaultVersion,
 	}
-	// The run may have failed for a reason that no check shows, such as an interruption.
-	if tested.Broken != "" || report.ExitCode(tested.Verdict) != 0 && report.ExitCode(g.verdict()) == 0 {
+	// The run may have failed for a reason that no check shows, such as an interruption, or have left out faults.
+	passed := tested.Verdict == report.Certified || tested.Verdict == report.VerdictPassed && len(tested.Chosen) > 0
+	if tested.Broken != "" || !passed && report.ExitCode(g.verdict()) == 0 {
 		g.noResult(failoverStep, errors.New("on kind: "+cmp.Or(tested.Broken, cmp.Or(tested.Reasons...))))
 	}
 }

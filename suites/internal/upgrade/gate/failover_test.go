@@ -76,6 +76,9 @@ func TestTheRunOnKindIsPartOfTheVerdict(t *testing.T) {
 		"a check is inconclusive": {func(k *kindCluster) {
 			k.tested.Checks[1].Status, k.tested.Checks[1].Reason = report.Inconclusive, "overloaded"
 		}, upgrade.Unsure, `RES-03: overloaded`},
+		"the partitions are left out": {func(k *kindCluster) {
+			k.tested.LeftOut = []report.LeftOut{{Checks: []string{"RES-05"}, Reason: "hostNetwork", Required: true}}
+		}, upgrade.Unsure, `left out RES-05: hostNetwork`},
 		"a check did not run":        {func(k *kindCluster) { k.tested.Checks = k.tested.Checks[:1] }, upgrade.Unsure, `requires RES-03`},
 		"kind fails in the run":      {func(k *kindCluster) { k.tested.Broken = "no route" }, upgrade.Unsure, `on kind: no route`},
 		"kind fails after a finding": {func(k *kindCluster) { breakRouting(k); k.tested.Broken = "no route" }, upgrade.No, `standby.*no route`},
