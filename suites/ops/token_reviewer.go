@@ -67,7 +67,7 @@ func (own reviewer) tokenFor(m clients.Mount) reviewToken {
 		return unknownToken
 	case m.Reviewer:
 		return storedToken
-	case m.NoLocalCredentials:
+	case m.ReviewsWithClientToken():
 		return clientToken
 	}
 	return own.token

@@ -47,8 +47,10 @@ type Source struct {
 // Search is the result of looking for backups in one or more places.
 type Search struct {
 	Sources []Source
-	// Unrecognized describes the workloads that look like a backup of this Vault, but are not known to be one.
+	// Unrecognized describes the Velero Schedules that select this Vault, but do not copy its data.
 	Unrecognized []string
+	// Unattributed describes the backups of a Vault at an address that may be this one's.
+	Unattributed []string
 	// Idle names the workloads that are named like a backup of this Vault, but whose commands make none.
 	Idle []string
 	// Optional means that the Vault exists only for a test, so that the lack of a backup is a warning.
@@ -67,13 +69,16 @@ func (s *Search) Merge(others ...Search) {
 	for _, other := range others {
 		s.Sources = append(s.Sources, other.Sources...)
 		s.Unrecognized = append(s.Unrecognized, other.Unrecognized...)
+		s.Unattributed = append(s.Unattributed, other.Unattributed...)
 		s.Idle = append(s.Idle, other.Idle...)
 		s.Add(other.Result)
 	}
 }
 
 // FoundNone reports whether every place was read, and none has anything that looks like a backup.
-func (s Search) FoundNone() bool { return !s.incomplete() && len(s.Sources)+len(s.Unrecognized) == 0 }
+func (s Search) FoundNone() bool {
+	return !s.incomplete() && len(s.Sources)+len(s.Unrecognized)+len(s.Unattributed) == 0
+}
 
 // Newest returns the time of the newest backup, or zero if none is known.
 func (s Search) Newest() (newest time.Time) {
@@ -105,7 +110,7 @@ func (s Search) RestoreTest() string {
 // IdleWorkloads warns if only the name of a workload suggests that the Vault has a backup. It is for manifests, which
 // cannot show that there is none.
 func (s Search) IdleWorkloads(settings target.FileBackup) (result assess.Result) {
-	if len(s.Idle) > 0 && len(s.Sources) == 0 && settings.External == "" && !s.incomplete() {
+	if len(s.Idle) > 0 && len(s.Sources)+len(s.Unattributed) == 0 && settings.External == "" && !s.incomplete() {
 		result.WarnOf(NoBackup, "%s", s.noneFound())
 	}
 	return result
@@ -162,6 +167,10 @@ func (s Search) withoutSource(settings target.FileBackup) (result assess.Result)
 	case s.incomplete():
 		// An audit excuses some denied requests, but not this conclusion.
 		result.Unchecked("whether this Vault has a backup", errors.New("the search is incomplete, and has found none so far"))
+	case len(s.Unattributed) > 0 && s.Optional && settings.MaxAge == "":
+		result.Add(assess.Result{Warnings: s.Unattributed})
+	case len(s.Unattributed) > 0:
+		result.Unchecked("whether this Vault has a backup", errors.New(strings.Join(s.Unattributed, "; ")))
 	case settings.MaxAge != "":
 		required := noRecentBackup
 		required.Problem, required.Fix = NoBackup.Problem, NoBackup.Fix

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"slices"
+	"strings"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -83,11 +85,17 @@ func (v Vault) recognize(search *Search, name string, w workload) activity {
 	if does == idle {
 		search.Idle = append(search.Idle, name)
 	}
-	if otherHost != "" && w.namespace == v.Namespace {
-		search.Unrecognized = append(search.Unrecognized,
+	if otherHost != "" && !isServiceName(otherHost) {
+		search.Unattributed = append(search.Unattributed,
 			fmt.Sprintf("%s backs up a Vault at %s: if that is this Vault, add the host to ingress in the target file", name, otherHost))
 	}
 	return does
+}
+
+// isServiceName reports whether a host has the form of a Service's name. Those that lead to this Vault are all known.
+func isServiceName(host string) bool {
+	labels := strings.Split(host, ".")
+	return len(labels) <= 2 && net.ParseIP(host) == nil || slices.Contains(labels, "svc")
 }
 
 // cronJobSource evaluates a CronJob and the Jobs that it still has.

@@ -129,9 +129,16 @@ func TestCronJobResults(t *testing.T) {
 
 func TestNoBackup(t *testing.T) {
 	const none = "no backup of this Vault was found"
-	other := cronJob(t, "prod", "snapshot", save+`, env: [{name: VAULT_ADDR, value: "https://vault.example.com"}]`, "")
-	search := vault.CronJobs(t.Context(), fake.NewClientset(other))
-	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), none, "backs up a Vault at vault.example.com")
+	withJob := func(namespace, host string) Search {
+		job := cronJob(t, namespace, "snapshot", save+`, env: [{name: VAULT_ADDR, value: "https://`+host+`"}]`, "")
+		return vault.CronJobs(t.Context(), fake.NewClientset(job))
+	}
+	for _, namespace := range []string{"prod", "ops"} {
+		got := withJob(namespace, "vault.example.com").Evaluate(target.FileBackup{}, now)
+		assesstest.Want(t, got, "", "cannot check whether this Vault has a backup: CronJob "+namespace+"/snapshot backs up a Vault at")
+	}
+	search := withJob("prod", "vault.staging.svc")
+	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), none, "")
 	assesstest.Want(t, search.Evaluate(target.FileBackup{External: "disk snapshots"}, now), "", "")
 	assesstest.Want(t, Search{Optional: true}.Evaluate(target.FileBackup{}, now), "", none)
 	assesstest.Want(t, Search{Optional: true}.Evaluate(target.FileBackup{MaxAge: "1d"}, now), none, "")
@@ -162,6 +169,7 @@ func TestAJobCountsForWhatItDoes(t *testing.T) {
 		"a continued line":          {container: script("vault operator raft \\\n  snapshot save /s"), want: takesSnapshots},
 		"the path in a variable":    {container: script("curl -o /s $VAULT_ADDR/v1/$API") + path, want: takesSnapshots},
 		"a script of the image":     {container: script(login + "/backup.sh"), want: takesSnapshots},
+		"a storage migration":       {container: script("vault operator migrate -config /c"), want: takesSnapshots},
 		"restore in its name":       {name: "save-and-restore", container: save, want: takesSnapshots},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -178,6 +186,23 @@ func TestAJobCountsForWhatItDoes(t *testing.T) {
 			assesstest.Want(t, search.IdleWorkloads(target.FileBackup{}), "", none)
 			assesstest.Want(t, search.Destinations(target.FileBackup{}), "", "")
 		})
+	}
+}
+
+func TestBackupsOfAnotherStorage(t *testing.T) {
+	for command, storage := range map[string]string{
+		"consul kv export vault/ >/s":       "consul",
+		"curl -o /s $CONSUL/v1/snapshot":    "consul",
+		"etcdctl \\\n  snapshot save /s":    "etcd",
+		"vault operator migrate -config /c": "postgresql",
+	} {
+		other := vault
+		other.Storage = storage
+		job := cronJob(t, "prod", "vault-backup", fmt.Sprintf("command: [sh, -c, %q]", command), "")
+		search := other.CronJobs(t.Context(), fake.NewClientset(job))
+		if len(search.Sources) != 1 || !search.Sources[0].CopiesStorage {
+			t.Errorf("%s: got %+v, want one copy of the storage", command, search)
+		}
 	}
 }
 

@@ -41,6 +41,8 @@ var (
 	copyCall = regexp.MustCompile(`\b(tar|rsync|rclone|restic|borg|kopia)\b`)
 	// readsFiles are the localPrograms that can copy a mounted volume.
 	readsFiles = strings.Fields(`cat cp find xargs tar gzip xz zstd gpg age curl wget`)
+	// readsStorage are those that can read a storage other than Raft.
+	readsStorage = strings.Fields(`consul etcdctl pg_dump pg_basebackup mysqldump mariadb-dump mongodump curl wget`)
 	// printed matches comments and lines that only print text.
 	printed = regexp.MustCompile(`(?m)^\s*(#.*|(echo|printf)\s[^|;&$\n]*)$`)
 
@@ -163,21 +165,31 @@ func (v Vault) activityOf(w workload) (_ activity, otherHost string) {
 		return unrelated, ""
 	}
 	ours, otherHost := v.addressedBy(w)
-	if !ours {
+	does := v.unlessIdle(w, takesSnapshots)
+	switch {
+	case !ours && does == idle:
+		return unrelated, ""
+	case !ours:
 		return unrelated, otherHost
+	case does == takesSnapshots && v.Storage != "raft" && !snapshotCall.MatchString(w.commands):
+		return copiesStorage, ""
 	}
-	return v.unlessIdle(w, takesSnapshots), ""
+	return does, ""
 }
 
 // unlessIdle returns what a workload appears to do, unless all its commands are known, and none can save Vault's data.
 func (v Vault) unlessIdle(w workload, apparent activity) activity {
 	calls, known := localCalls(w.pod)
-	hasData, dump := w.namespace == v.Namespace && mountsClaim(w.spec.Volumes, v.Claims), dumpCalls[v.Storage]
+	hasData := w.namespace == v.Namespace && mountsClaim(w.spec.Volumes, v.Claims)
 	maySave := func(call podspec.Call) bool {
-		program := call.Program()
-		return program != "echo" && program != "printf" && snapshotCall.MatchString(call.Text) ||
-			dump != nil && dump.MatchString(call.Text) || hasData && slices.Contains(readsFiles, program) ||
-			slices.Contains(call.Words, "agent") // Vault Agent runs the commands in its configuration
+		switch program := call.Program(); {
+		case program == "echo", program == "printf":
+			return false
+		case hasData && slices.Contains(readsFiles, program), v.Storage != "raft" && slices.Contains(readsStorage, program):
+			return true
+		}
+		// Vault Agent and a storage migration do what their configuration specifies.
+		return snapshotCall.MatchString(call.Text) || slices.Contains(call.Words, "agent") || slices.Contains(call.Words, "migrate")
 	}
 	if !known || slices.ContainsFunc(calls, maySave) {
 		return apparent
