@@ -267,11 +267,11 @@ func openIn(files map[string]string) (map[string][]string, error) {
 	const setting = "enable_unauthenticated_access"
 	open := map[string][]string{}
 	for name, text := range files {
-		entries, err := vaulthcl.Values[string](text, setting)
-		if err != nil {
+		_, err := vaulthcl.Parse(vaulthcl.File{}, text)
+		if err != nil && vaulthcl.Declares(text, setting) { // other files may not be Vault's
 			return nil, fmt.Errorf("reading %s in %s: %w", setting, target.SourceOf(name), err)
 		}
-		open[target.SourceOf(name)] = entries
+		open[target.SourceOf(name)] = vaulthcl.TopSettings(text, setting)
 	}
 	return open, nil
 }

@@ -165,7 +165,7 @@ func writtenChoice(files map[string]string, spec corev1.PodSpec, container strin
 			continue
 		}
 		m.known = true
-		if len(vaulthcl.Settings(text, "disable_mlock")) > 0 {
+		if len(vaulthcl.TopSettings(text, "disable_mlock")) > 0 {
 			m.explicit = target.SourceOf(name)
 		}
 	}

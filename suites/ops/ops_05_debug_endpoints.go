@@ -33,7 +33,7 @@ var ops05 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "Diagnostic endpoints are exposed",
 		Impact:  "Profiles and metrics reveal paths, names and load to any client that can reach the port.",
-		Fix:     "In the listener configuration, disable unauthenticated access to metrics, pprof and in-flight requests. Keep raw_storage_endpoint and introspection_endpoint disabled.",
+		Fix:     "A scraper without a token loses Vault's metrics, so first give it a token that can read sys/metrics. Then, in the listener configuration, disable unauthenticated access to metrics, pprof and in-flight requests. Keep raw_storage_endpoint and introspection_endpoint disabled.",
 		Example: "telemetry { unauthenticated_metrics_access = false }\n",
 	},
 }
@@ -81,9 +81,12 @@ var _ = conformance.Lint(ops05, conformance.Static{
 	Settings: slices.Concat(offEndpoints, unauthenticatedSettings),
 })
 
-// unauthenticatedPaths maps the settings of a listener that remove the need for a token to their diagnostic endpoints.
-var unauthenticatedPaths = map[string]string{
-	"unauthenticated_metrics_access": "metrics", "unauthenticated_pprof_access": "pprof", "unauthenticated_in_flight_requests_access": "in-flight-req",
+// unauthenticatedPaths has the settings that remove the need for a token, each with the block of a listener in which
+// Vault reads it, and its diagnostic endpoint.
+var unauthenticatedPaths = map[string]struct{ block, endpoint string }{
+	"unauthenticated_metrics_access":            {"telemetry", "metrics"},
+	"unauthenticated_pprof_access":              {"profiling", "pprof"},
+	"unauthenticated_in_flight_requests_access": {"inflight_requests_logging", "in-flight-req"},
 }
 
 var unauthenticatedSettings = slices.Sorted(maps.Keys(unauthenticatedPaths))
@@ -92,8 +95,9 @@ func staticEndpoints(r *conformance.Case, start *nextstart.Start) error {
 	listener := start.APIListener(r.Target.Port())
 	var errs []error
 	for _, setting := range unauthenticatedSettings {
-		if on, _ := strconv.ParseBool(listener[setting]); on {
-			errs = append(errs, openDiagnostics.Of(unauthenticatedPaths[setting]).Errorf("",
+		path := unauthenticatedPaths[setting]
+		if slices.ContainsFunc(listener.Blocks.Named(path.block), func(b vaulthcl.Block) bool { return b.Enabled(setting) }) {
+			errs = append(errs, openDiagnostics.Of(path.endpoint).Errorf("",
 				"the listener on port %d sets %s, so any client on the network can read that endpoint without a token", r.Target.Port(), setting))
 		}
 	}
@@ -130,7 +134,7 @@ func configuredEndpoints(files map[string]string) map[endpointSetting]bool {
 	settings := map[endpointSetting]bool{}
 	for name, text := range files {
 		for _, setting := range offEndpoints {
-			for _, value := range vaulthcl.Settings(text, setting) {
+			for _, value := range vaulthcl.TopSettings(text, setting) {
 				if on, err := strconv.ParseBool(value); on || err != nil {
 					settings[endpointSetting{target.SourceOf(name), setting}] = true
 				}

@@ -183,7 +183,7 @@ func configuredLevels(spec corev1.PodSpec, variables map[string]string, files ma
 		}
 	}
 	for name, text := range files {
-		for _, level := range vaulthcl.Settings(text, "log_level") {
+		for _, level := range vaulthcl.TopSettings(text, "log_level") {
 			levels[target.SourceOf(name)] = level // the last setting wins
 		}
 	}

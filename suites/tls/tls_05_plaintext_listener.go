@@ -181,21 +181,25 @@ func plainListenerOn(port int) conformance.Cause {
 	return plainListener.Of(strconv.Itoa(port))
 }
 
-// noPlainListenerIn verifies that no configuration file sets tls_disable.
+// noPlainListenerIn verifies that no listener in the configuration files sets tls_disable.
 func noPlainListenerIn(files map[string]string) error {
+	const message = "%s sets tls_disable = %s%s; enable TLS on every listener, including loopback"
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		listeners := slices.DeleteFunc(vaulthcl.TCPListeners(vaulthcl.Load(map[string]string{name: files[name]}).Listeners), func(l vaulthcl.Listener) bool {
-			value, set := l.Attributes["tls_disable"]
-			return !set || !isTrue(value)
-		})
-		// The values are also found in a template that does not parse.
-		for i, value := range slices.DeleteFunc(vaulthcl.Settings(files[name], "tls_disable"), func(value string) bool { return !isTrue(value) }) {
-			cause, where := plainListener, ""
-			if i < len(listeners) {
-				cause, where = plainListenerOn(listeners[i].Port).With(map[bool]string{true: "loopback", false: "network"}[listeners[i].Loopback]), " for the listener on "+listeners[i].Address
+		root, err := vaulthcl.Parse(vaulthcl.File{}, files[name])
+		listeners := root.Blocks.Named("listener")
+		if err != nil { // a template shows only the values
+			for _, value := range vaulthcl.Settings(files[name], "tls_disable") {
+				listeners = append(listeners, vaulthcl.Block{Attributes: vaulthcl.Attributes{"tls_disable": value}})
 			}
-			errs = append(errs, cause.Errorf("", "%s sets tls_disable = %s%s; enable TLS on every listener, including loopback", target.SourceOf(name), value, where))
+		}
+		for _, b := range listeners.Where(func(b vaulthcl.Block) bool { return isTrue(b.Attributes["tls_disable"]) }) {
+			cause, where := plainListener, ""
+			for _, l := range vaulthcl.TCPListeners(vaulthcl.Blocks{b}) {
+				cause = plainListenerOn(l.Port).With(map[bool]string{true: "loopback", false: "network"}[l.Loopback])
+				where = " for the listener on " + l.Address
+			}
+			errs = append(errs, cause.Errorf("", message, target.SourceOf(name), b.Attributes["tls_disable"], where))
 		}
 	}
 	return errors.Join(errs...)

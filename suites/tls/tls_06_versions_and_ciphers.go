@@ -67,7 +67,7 @@ func staticVersions(r *conformance.Case, start *nextstart.Start) error {
 	if err := blockedByPlaintext(r.Target, "TLS versions and ciphers cannot be checked"); err != nil {
 		return err
 	}
-	listener := start.APIListener(r.Target.Port())
+	listener := start.APIListener(r.Target.Port()).Attributes
 	m := matrix{versions: map[uint16]bool{}}
 	oldest := cmp.Or(versionsByName[listener["tls_min_version"]], tls.VersionTLS12)
 	newest := cmp.Or(versionsByName[listener["tls_max_version"]], tls.VersionTLS13)

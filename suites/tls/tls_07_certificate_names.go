@@ -137,12 +137,13 @@ func joinsIn(files map[string]string) ([]vaulthcl.RetryJoin, error) {
 		}
 		config.Add(root)
 	}
-	for _, stanza := range config.Stanzas {
+	raft := slices.Concat(config.Storage, config.HAStorage).OfType("raft") // Vault ignores retry_join elsewhere
+	for _, stanza := range raft {
 		if stanza.Attributes["retry_join"] != "" {
 			return nil, fmt.Errorf("reading retry_join in %s: it is a string instead of a block", target.SourceOf(stanza.File.Name))
 		}
 	}
-	joins := vaulthcl.RetryJoins(slices.Concat(config.Files, config.Stanzas)...)
+	joins := vaulthcl.RetryJoins(raft...)
 	return slices.DeleteFunc(joins, func(j vaulthcl.RetryJoin) bool { return j.LeaderAddress == "" }), nil
 }
 

@@ -185,11 +185,11 @@ func TestPeerNames(t *testing.T) {
 	}
 	for name, text := range map[string]string{
 		"in clear":         `storage "raft" { retry_join { leader_api_addr = "http://vault-0.vault-internal:8200" } }`,
-		"behind a brace":   `retry_join { leader_tls_servername = "}" leader_api_addr = "http://vault-0:8200" }`,
-		"the second":       `retry_join = [{ leader_api_addr = "https://vault-0:8200" }, { leader_api_addr = "http://vault-1:8200" }]`,
+		"behind a brace":   `storage "raft" { retry_join { leader_tls_servername = "}" leader_api_addr = "http://vault-0:8200" } }`,
+		"the second":       `storage "raft" { retry_join = [{ leader_api_addr = "https://vault-0:8200" }, { leader_api_addr = "http://vault-1:8200" }] }`,
 		"JSON":             `{"storage":{"raft":{"retry_join":[{"leader_api_addr":"http://vault-0:8200"}]}}}`,
 		"JSON, the second": `{"storage":{"raft":{"retry_join":[{"auto_join":"x"},{"leader_api_addr":"http://vault-0:8200"}]}}}`,
-		"no URL":           `retry_join { leader_api_addr = "::" }`,
+		"no URL":           `storage "raft" { retry_join { leader_api_addr = "::" } }`,
 	} {
 		_, err := namesIn(text)
 		testutil.WantError(t, name, err, "use https")

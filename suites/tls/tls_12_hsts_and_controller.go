@@ -96,9 +96,11 @@ func staticHSTS(r *conformance.Case, start *nextstart.Start) error {
 	if err := blockedByPlaintext(r.Target, "browsers honor Strict-Transport-Security only over TLS"); err != nil {
 		return err
 	}
-	for _, text := range start.ConfigTexts() {
-		if values := vaulthcl.Settings(text, hstsHeader); len(values) > 0 {
-			return strict(nextstart.FirstPod(r.Target), http.Header{hstsHeader: {strings.Join(values, "; ")}})
+	for _, headers := range start.APIListener(r.Target.Port()).Blocks.Named("custom_response_headers") {
+		for _, ofStatus := range slices.Concat(headers.Blocks, vaulthcl.Blocks{headers}) { // the status may be a label
+			if values := ofStatus.Lists[strings.ToLower(hstsHeader)]; len(values) > 0 {
+				return strict(nextstart.FirstPod(r.Target), http.Header{hstsHeader: {strings.Join(values, "; ")}})
+			}
 		}
 	}
 	return nil

@@ -10,12 +10,21 @@ import (
 // Settings returns the values of a setting at any depth, in order, with lists flattened. A text that is not valid HCL,
 // such as a script that writes the configuration, is searched line by line.
 func Settings(text, name string) []string {
+	return settings(text, name, func(root *ast.ObjectList) []*ast.ObjectItem { return Find(root, name) })
+}
+
+// TopSettings is like [Settings] for a setting of the top level, which Vault ignores inside a block.
+func TopSettings(text, name string) []string {
+	return settings(text, name, func(root *ast.ObjectList) []*ast.ObjectItem { return root.Filter(name).Elem().Items })
+}
+
+func settings(text, name string, find func(*ast.ObjectList) []*ast.ObjectItem) []string {
 	if !strings.Contains(strings.ToLower(text), strings.ToLower(name)) {
 		return nil
 	}
 	var values []string
 	err := Read(text, func(root *ast.ObjectList) error {
-		for _, item := range Find(root, name) {
+		for _, item := range find(root) {
 			values = append(values, literals(item.Val)...)
 		}
 		return nil

@@ -24,3 +24,21 @@ func TestSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestTopSettings(t *testing.T) {
+	for name, c := range map[string]struct {
+		text string
+		want []string
+	}{
+		"twice":             {"a = [\"x\"]\nA = \"y\"", []string{"x", "y"}},
+		"in a block":        {`b "c" { a = 1 d { a = 2 } } a = 3`, []string{"3"}},
+		"braces in strings": {`b = "{" a = "}"`, []string{"}"}},
+		"in comments":       {"# a = 1\n/* a = 2\n*/ b = 1 // a = 3", nil},
+		"JSON":              {`{"b": {"c": {"a": "x"}}, "d": [{"a": ["y"]}], "a": "z"}`, []string{"z"}},
+		"a script":          {"#!/bin/sh\ncat >vault.hcl <<END\na = 1\nEND", []string{"1"}},
+	} {
+		if got := TopSettings(c.text, "a"); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}

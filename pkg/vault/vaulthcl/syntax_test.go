@@ -36,16 +36,12 @@ func TestCheckSyntax(t *testing.T) {
 
 func TestDecodingErrorsQuoteNoValue(t *testing.T) {
 	for _, text := range []string{`a = "x` + secret + `"`, `a = "` + secret + `\U99999999"`, "a = " + strings.Repeat(secret, 4)} {
-		_, ints := Values[int](text, "a")
-		_, bools := Values[bool](text, "a")
-		wrapped := Read(text, func(root *ast.ObjectList) error {
+		err := Read(text, func(root *ast.ObjectList) error {
 			var settings struct{ A int }
 			return fmt.Errorf("decoding: %w", hcl.DecodeObject(&settings, root))
 		})
-		for _, err := range []error{ints, bools, wrapped} {
-			if err == nil || strings.Contains(err.Error(), secret) {
-				t.Errorf("%q: got %v, want an error without the value", text, err)
-			}
+		if err == nil || strings.Contains(err.Error(), secret) {
+			t.Errorf("%q: got %v, want an error without the value", text, err)
 		}
 	}
 }

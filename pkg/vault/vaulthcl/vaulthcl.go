@@ -63,25 +63,3 @@ func isNamed(item *ast.ObjectItem, names []string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, fmt.Sprint(key.Token.Value())) })
 	})
 }
-
-// Values decodes every value of a setting, or every block of that name, with lists flattened. A text that does not
-// contain the name is not parsed, because it may not be a Vault file.
-func Values[T any](text, name string) ([]T, error) {
-	if !strings.Contains(strings.ToLower(text), strings.ToLower(name)) {
-		return nil, nil
-	}
-	var all []T
-	err := Read(text, func(root *ast.ObjectList) error {
-		for _, item := range Find(root, name) {
-			value := item.Val
-			if literal, ok := value.(*ast.LiteralType); ok {
-				value = &ast.ListType{List: []ast.Node{literal}}
-			}
-			if err := hcl.DecodeObject(&all, value); err != nil {
-				return fmt.Errorf("reading %s: %w", name, err)
-			}
-		}
-		return nil
-	})
-	return all, err
-}

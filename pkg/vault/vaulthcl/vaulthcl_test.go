@@ -1,44 +1,11 @@
 package vaulthcl
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/hashicorp/hcl/hcl/ast"
 )
-
-func TestValues(t *testing.T) {
-	for name, c := range map[string]struct {
-		text string
-		want []string
-	}{
-		"a setting":         {`a = "x"`, []string{"x"}},
-		"in a block":        {`b "c" { d { a = ["x", "y"] } }`, []string{"x", "y"}},
-		"twice":             {"a = [\"x\"]\nA = \"y\"", []string{"x", "y"}},
-		"braces in strings": {`b { c = "}" a = "{" }`, []string{"{"}},
-		"in comments":       {"# a = \"x\"\n/* a = \"y\"\n*/ b = 1 // a = \"z\"", nil},
-		"in a string":       {`b = "a = x"`, nil},
-		"a part of a name":  {`aa = "x"`, nil},
-		"JSON":              {`{"b": {"c": {"a": "x"}}, "d": [{"a": ["y"]}]}`, []string{"x", "y"}},
-		"JSON, one object":  {`{"b": [{"c": {"a": "}"}}]}`, []string{"}"}},
-		"no HCL, no name":   {"#!/bin/sh\nif [ $X ]; then echo; fi", nil},
-	} {
-		if got, err := Values[string](c.text, "a"); err != nil || !slices.Equal(got, c.want) {
-			t.Errorf("%s: %q (%v), want %q", name, got, err, c.want)
-		}
-	}
-	type block struct {
-		Name string `hcl:"name"`
-	}
-	for _, text := range []string{
-		"join { name = \"x\" }\njoin { name = \"y\" }", `join = [{ name = "x" }, { name = "y" }]`, `{"b":{"join":[{"name":"x"},{"name":"y","z":1}]}}`,
-	} {
-		if got, err := Values[block](text, "join"); err != nil || !slices.Equal(got, []block{{"x"}, {"y"}}) {
-			t.Errorf("%s has the blocks %v (%v)", text, got, err)
-		}
-	}
-}
 
 // The parser can panic, recurses for each block, and repeats its error message for each list.
 func TestTextsThatCannotBeRead(t *testing.T) {

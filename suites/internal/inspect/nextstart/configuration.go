@@ -54,9 +54,10 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	}
 	s.checkProxy(&r, next)
 	s.warnAboutRaftLock(&r, next)
+	s.warnAboutMisplaced(&r, next)
 	if len(live.pods) == 0 { // a running pod disproves these
 		s.checkClaimWritable(&r, c)
-		s.warnAboutIgnored(&r, next.Files)
+		s.warnAboutIgnored(&r, next)
 		if config.OwnEntrypoint {
 			r.Warn("the entrypoint of Vault's image is unknown: the official one also passes the configuration directory, so Vault would load its listeners twice and exit; set command to rule that out")
 		}

@@ -42,6 +42,10 @@ func TestCheckConfig(t *testing.T) {
 			d.replace("disable_mlock", "log_level = \"debug\"\ndisable_mlock")
 			d.replace(`"s3cr3t"`, `"s3cr3t2"`)
 		}, []string{`warn pod vault-0 runs with: log_level from unset to "debug"; seal "transit".token`}},
+		"a misplaced setting": {func(d *deployment) {
+			d.replace("tls_key_file", "unauthenticated_metrics_access = true\ntls_key_file")
+			d.start()
+		}, []string{"warn it belongs in the telemetry block of a listener"}},
 		"drift without a copy": {func(d *deployment) {
 			d.replace(transitSeal, "")
 			d.loadDirectly()

@@ -24,6 +24,10 @@ tls_client_ca_file tls_disable tls_disable_client_certs tls_key_file tls_max_ver
 tls_prefer_server_cipher_suites tls_reload_interval tls_require_and_verify_client_cert type x_forwarded_for_*
 END
 
+listener.telemetry = "unauthenticated_metrics_access"
+listener.profiling = "unauthenticated_pprof_access"
+listener.inflight_requests_logging = "unauthenticated_in_flight_requests_access"
+
 raft = <<END
 advertise_addr apply_delay autopilot_* cluster_addr disable_clustering max_batch_* max_entry_size
 max_mount_and_namespace_table_entry_size node_id path performance_multiplier raft_log_verifi* raft_wal redirect_addr
@@ -39,7 +43,7 @@ telemetry = <<END
 add_lease_metrics_namespace_labels add_mount_point_rollback_metrics circonus_* disable_hostname dogstatsd_addr
 dogstatsd_tags enable_hostname_label filter_default lease_metrics_epsilon maximum_gauge_cardinality metrics_prefix
 num_lease_metrics_buckets prefix_filter prometheus_retention_time stackdriver_* statsd_address statsite_address
-unauthenticated_metrics_access usage_gauge_period
+usage_gauge_period
 END
 
 kubernetes = <<END

@@ -96,8 +96,8 @@ func (s *Start) Declared(port int) target.Declared {
 		d.Storage = "inmem"
 	}
 	d.Standalone = s.standalone(all) || d.Storage == "inmem" && !s.Configures("ha_storage")
-	if listener := s.APIListener(port); listener != nil && podspec.Literal(listener["tls_disable"]) {
-		d.Plaintext = new(vaulthcl.Attributes(listener).Enabled("tls_disable"))
+	if listener := s.APIListener(port); listener.Attributes != nil && podspec.Literal(listener.Attributes["tls_disable"]) {
+		d.Plaintext = new(listener.Plaintext)
 	} else if s.DevMode() {
 		d.Plaintext = new(!strings.Contains(s.Script(s.Vault()), "-dev-tls"))
 	}
@@ -125,14 +125,11 @@ func (s *Start) DeclaredSeal() (string, error) {
 	return shamir, nil
 }
 
-// APIListener returns the settings of the listener on the API port, including those of its nested blocks; nil if the
-// configuration has none. A listener that other pods can reach takes precedence over one on loopback.
-func (s *Start) APIListener(port int) map[string]string {
+// APIListener returns the listener on the API port; it has no settings if the configuration has none. A listener that
+// other pods can reach takes precedence over one on loopback.
+func (s *Start) APIListener(port int) vaulthcl.Listener {
 	l, _ := ListenerOn(vaulthcl.TCPListeners(s.stanzas().Listeners), port, false)
-	for _, nested := range l.Blocks {
-		maps.Copy(l.Attributes, nested.Attributes)
-	}
-	return l.Attributes
+	return l
 }
 
 // Configures reports whether the configuration has a top-level stanza with this name.

@@ -3,11 +3,9 @@ package nextstart
 import (
 	"cmp"
 	"crypto/tls"
-	_ "embed"
 	"fmt"
 	"maps"
 	"net"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -198,39 +196,4 @@ func unknownCipherSuite(list string) string {
 		}
 	}
 	return ""
-}
-
-//go:embed known_settings.hcl
-var knownSettingsText string
-var knownSettings, _ = vaulthcl.Parse(vaulthcl.File{}, knownSettingsText)
-
-// unexpanded matches a reference to a variable, and the placeholders that the start script of HashiCorp's chart replaces.
-var unexpanded = regexp.MustCompile(`\$\{\w+\}|\$\(\w+\)|\$[A-Z]+_[A-Z_]+\b|\b(HOSTNAME|POD_IP|HOST_IP)\b`)
-
-// warnAboutIgnored reports the settings that Vault does not know, and the variables that nothing expands.
-func (s *Start) warnAboutIgnored(r *Report, blocks vaulthcl.Blocks) {
-	rendered := len(s.Generators()) > 0 || !podspec.OfficialImage.MatchString(s.Vault().Image) ||
-		slices.ContainsFunc([]string{"envsubst", "eval", "awk", "templat", `\$`}, s.scriptsMention)
-	for _, b := range blocks {
-		known := strings.Fields(cmp.Or(knownSettings.Attributes[b.Type], knownSettings.Attributes[cmp.Or(b.Name, "top")]))
-		for _, name := range b.Names() {
-			matches := func(pattern string) bool { ok, _ := path.Match(pattern, name); return ok }
-			if len(known) > 0 && !s.isOpenBao() && !slices.ContainsFunc(known, matches) {
-				r.Warn("%s: Vault ignores the unknown setting %.60s at line %d: check its spelling and its stanza", b.File.Name, name, b.Lines[name])
-			}
-			if name == reloadInterval && withoutReloadInterval.MatchString(s.Vault().Image) {
-				r.Warn("%s: Vault ignores %s at line %d before version 2.2", b.File.Name, name, b.Lines[name])
-			}
-			image := s.Vault().Image
-			if name == "cloud" && podspec.OfficialImage.MatchString(image) && !withoutReloadInterval.MatchString(image) {
-				r.Warn("%s: Vault ignores cloud at line %d from version 2.2 on: remove that stanza", b.File.Name, b.Lines[name])
-			}
-			reference := unexpanded.FindString(b.Attributes[name])
-			byKubelet := b.File.Path == "" && strings.HasPrefix(reference, "$(")
-			if reference != "" && !rendered && !byKubelet && !s.substitutes(reference) {
-				r.Warn("%s: Vault does not expand %.60s in %.60s at line %d: write the value, or replace it in a start script", b.File.Name, reference, name, b.Lines[name])
-			}
-		}
-		s.warnAboutIgnored(r, b.Blocks)
-	}
 }

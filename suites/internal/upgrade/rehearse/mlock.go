@@ -40,7 +40,7 @@ type mlock struct {
 func mlockOf(pod *upgrade.Pod) mlock {
 	m, vault := mlock{enabled: true}, pod.Spec.Containers[0]
 	for _, text := range pod.Files {
-		for _, value := range vaulthcl.Settings(text, "disable_mlock") {
+		for _, value := range vaulthcl.TopSettings(text, "disable_mlock") {
 			disabled, _ := strconv.ParseBool(value)
 			m.enabled, m.explicit = m.enabled && !disabled, true
 		}
