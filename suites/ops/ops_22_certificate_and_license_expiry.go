@@ -51,7 +51,8 @@ var ops22 = conformance.Check{
 	Source:    "vault operator diagnose, certificate and license checks",
 	Observe: "reads notBefore and notAfter of the certificates that each pod presents to its clients, its seal and its storage, and sys/license/status on Vault Enterprise; warns 30 days before a certificate expires, and 90 days before its CA or the license does; also warns about a release line that no longer gets security fixes. " +
 		"A certificate that a controller renews gets its warning only in the last quarter of its lifetime. Of a CA " +
-		"bundle, only the certificate that expires last counts",
+		"bundle, only the certificate that expires last counts. Any other certificate that Vault mounts, and in lint any " +
+		"certificate in Vault's Secrets and ConfigMaps, only gets a warning",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A certificate or license is about to expire",
@@ -93,6 +94,7 @@ var _ = conformance.Assert(ops22, conformance.Conformance, func(ctx ginkgo.SpecC
 		for _, c := range presented {
 			result.Add(clientCertificate(c, pods, r.Target.Container, now))
 		}
+		result.Add(otherCertificates(start, result.Rows, now))
 	}
 	result.Unchecked("the client certificates for the seal and the storage", err)
 	r.By("reading the license")
@@ -157,6 +159,21 @@ func clientCertificate(c nextstart.ClientCertificate, pods []corev1.Pod, contain
 	if names, started := c.StartedBefore(pods, container); names != "" {
 		result.Warn("the client certificate in %s (%s) was renewed after Vault started in %s, and Vault loads it only at startup: restart these pods one at a time before the old certificate expires, with the same lifetime no later than %s",
 			c.User, c.Source, names, assess.When(started.Add(c.NotAfter.Sub(c.NotBefore)), now))
+	}
+	return result
+}
+
+// otherCertificates warns about the mounted certificates that have no row yet, such as the CA of a seal or of retry_join.
+func otherCertificates(start *nextstart.Start, rows []report.Expiry, now time.Time) (result assess.Result) {
+	files, _ := start.MountedFiles(start.Vault()) // OPS-23 reports an object that cannot be read
+	for _, f := range files {
+		for _, c := range expiry.InFiles(f.Source.String(), map[string][]byte{f.Key: f.Data}) {
+			one := c.Evaluate(now)
+			evaluated := func(row report.Expiry) bool { return row.At.Equal(c.NotAfter) && row.Detail == one.Rows[0].Detail }
+			if len(one.Warnings) > 0 && !slices.ContainsFunc(slices.Concat(rows, result.Rows), evaluated) {
+				result.Add(one)
+			}
+		}
 	}
 	return result
 }

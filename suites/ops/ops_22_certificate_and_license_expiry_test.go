@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
@@ -101,4 +102,23 @@ func TestRenewedClientCertificate(t *testing.T) {
 	assesstest.Want(t, clientCertificate(c, startedAgo(assess.Day), "vault", now.Add(78*assess.Day)), "tls_client_cert", "")
 	c.Changed = now
 	assesstest.Want(t, clientCertificate(c, startedAgo(assess.Day), "vault", now), "", "renewed after Vault started in vault-0")
+}
+
+func TestOtherMountedCertificatesOnlyWarn(t *testing.T) {
+	ca, err := issuer.NewCA("transit", 365*assess.Day)
+	if err != nil {
+		t.Fatal(err)
+	}
+	start := &nextstart.Start{Namespace: "vault", Container: "vault", Spec: corev1.PodSpec{
+		Containers: []corev1.Container{{Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "ca", MountPath: "/seal"}}}},
+		Volumes:    []corev1.Volume{{Name: "ca", Secret: &corev1.SecretVolumeSource{SecretName: "seal"}}},
+	}}
+	start.Contents = map[podspec.Object]podspec.Content{
+		{Kind: podspec.Secret, Namespace: "vault", Name: "seal"}: {Data: map[string][]byte{"ca.crt": ca.PEM()}},
+	}
+	assesstest.Want(t, otherCertificates(start, nil, time.Now()), "", "")
+	late := time.Now().AddDate(0, 0, 362)
+	result := otherCertificates(start, nil, late)
+	assesstest.Want(t, result, "", "Secret vault/seal, key ca.crt expires")
+	assesstest.Want(t, otherCertificates(start, result.Rows, late), "", "")
 }

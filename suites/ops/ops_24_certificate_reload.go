@@ -19,13 +19,13 @@ var ops24 = conformance.Check{
 	Gate:      conformance.GateUnlessAccepted, // a restart loads the certificate that OPS-23 has verified
 	Assertion: "every pod serves the current certificate, not one that has been renewed since",
 	Source:    "cozystack/cozystack#4061: the certificate was renewed, and Vault served the old one until it expired",
-	Observe:   "compares the certificate that each pod serves with the listener's tls_cert_file in its Secret or in the pod; allows 5 minutes after a change if something reloads Vault automatically",
+	Observe:   "compares the certificate that each pod serves with the listener's tls_cert_file in its Secret or in the pod; allows 5 minutes after a change if something reloads Vault automatically; lint and the audit also warn about a certificate, a credential or a configuration file that is mounted with subPath, which the kubelet never updates",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Vault has not loaded its renewed certificate",
 		Impact:  "All clients fail when the old certificate expires, although the Secret has a valid one.",
 		Fix:     "Send SIGHUP to Vault in each pod, which reloads the certificate without a restart. For the next renewal, set tls_reload_interval in the listener (Vault 2.2 and later), or automate the signal with a sidecar.",
-		Example: "kubectl exec -n NAMESPACE POD -c vault -- sh -c 'kill -HUP $(pidof vault)'\n",
+		Example: "kubectl --context CONTEXT exec -n NAMESPACE POD -c vault -- sh -c 'kill -HUP $(pidof vault)'\n",
 	},
 }
 
@@ -43,7 +43,7 @@ var _ = conformance.Assert(ops24, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(ops24, conformance.Static{
-	Remaining: "the certificates that the pods serve",
+	Remaining: "the certificates that the pods serve", Settings: []string{"subPath", "subPathExpr"},
 	Body: func(ctx context.Context, r *conformance.Case) error {
 		return restart.OfNextStart(func(_ context.Context, next restart.Next) nextstart.Report {
 			return next.CheckRenewal(ctx, r.Target, next.Cluster)

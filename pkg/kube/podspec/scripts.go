@@ -23,10 +23,10 @@ type Command struct {
 	Words []string
 	// Fatal means that the entire action fails if this command does.
 	Fatal, Background bool
-	// input is the here-document, or the text that the command prints.
-	input string
-	// output is the file that it writes input to, if any.
-	output  string
+	// Input is the here-document, or the text that the command prints.
+	Input string
+	// Output is the file that it writes Input to, if any.
+	Output  string
 	appends bool
 	// source is the object that has the script. It is the zero value for the pod template.
 	source Object
@@ -70,8 +70,8 @@ func Unconditional(line []string, source Object) (all []Command) {
 			if cmd.Op == syntax.Pipe {
 				before := len(all)
 				visit(cmd.X, false, false)
-				if visit(cmd.Y, last, fatal); len(all) > before+1 && all[len(all)-1].input == "" { // a filter such as envsubst or tee
-					all[len(all)-1].input = all[len(all)-2].input
+				if visit(cmd.Y, last, fatal); len(all) > before+1 && all[len(all)-1].Input == "" { // a filter such as envsubst or tee
+					all[len(all)-1].Input = all[len(all)-2].Input
 				}
 				return false
 			}
@@ -121,9 +121,9 @@ func newCommand(call *syntax.CallExpr, redirects []*syntax.Redirect) Command {
 	for _, redirect := range redirects {
 		switch toFile := redirect.Op == syntax.RdrOut || redirect.Op == syntax.AppOut; {
 		case redirect.Hdoc != nil:
-			c.input = shell.Text(redirect.Hdoc.Parts)
+			c.Input = shell.Text(redirect.Hdoc.Parts)
 		case toFile && (redirect.N == nil || redirect.N.Value == "1"):
-			c.output, c.appends = shell.Text(redirect.Word.Parts), redirect.Op == syntax.AppOut
+			c.Output, c.appends = shell.Text(redirect.Word.Parts), redirect.Op == syntax.AppOut
 		}
 	}
 	if len(c.Words) < 2 {
@@ -131,16 +131,16 @@ func newCommand(call *syntax.CallExpr, redirects []*syntax.Redirect) Command {
 	}
 	switch last := c.Words[len(c.Words)-1]; path.Base(c.Words[0]) {
 	case "tee":
-		c.output, c.appends = last, slices.Contains(c.Words, "-a")
+		c.Output, c.appends = last, slices.Contains(c.Words, "-a")
 	case "echo", "printf":
-		c.input = strings.NewReplacer(`\"`, `"`, `\n`, "\n").Replace(last) + "\n"
+		c.Input = strings.NewReplacer(`\"`, `"`, `\n`, "\n").Replace(last) + "\n"
 	}
 	return c
 }
 
 // Paths returns the files that a command is known to read and to write. Some may be empty or relative.
 func (c Command) Paths() (reads, writes []string) {
-	reads, writes = []string{shell.ScriptFile(c.Words)}, []string{c.output}
+	reads, writes = []string{shell.ScriptFile(c.Words)}, []string{c.Output}
 	last := len(c.Words) - 1
 	if last < 1 {
 		return reads, writes
@@ -179,14 +179,14 @@ func (p *Pod) PathInVault(c corev1.Container, name string) string {
 func (p *Pod) scriptedFiles(loaded []string) (files []File) {
 	for _, c := range p.StartContainers() {
 		for _, one := range p.CommandsOf(c, Main) {
-			at := p.PathInVault(c, one.output)
+			at := p.PathInVault(c, one.Output)
 			order := slices.IndexFunc(loaded, func(name string) bool {
 				return name == at || name == path.Dir(at) && HasConfigExtension(at)
 			})
-			if !strings.ContainsAny(one.input, "=:\"") || one.output == "" || order < 0 {
+			if !strings.ContainsAny(one.Input, "=:\"") || one.Output == "" || order < 0 {
 				continue
 			}
-			f := File{Path: at, Source: one.source, Data: []byte(one.input), Order: order, Writer: c.Name}
+			f := File{Path: at, Source: one.source, Data: []byte(one.Input), Order: order, Writer: c.Name}
 			switch i := slices.IndexFunc(files, func(other File) bool { return other.Path == at }); {
 			case i < 0:
 				files = append(files, f)

@@ -203,6 +203,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 		}
 	}
 	b.warnAboutBlankKeys(ctx, set, traits)
+	b.warnAboutCertificates(set)
 	b.addMaintenance(traits)
 	b.noteExemptions(traits)
 	return b, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/expiry"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
@@ -92,5 +93,35 @@ func (b *builder) warnAboutBlankKeys(ctx context.Context, set *manifest.Set, tra
 			Message: plain(fmt.Sprintf("%s %s, so applying the manifests again overwrites the keys that were stored there, "+
 				"and Vault can no longer be unsealed", secret, problem)),
 		})
+	}
+}
+
+// warnAboutCertificates reports the certificates in Vault's Secrets and ConfigMaps that expire soon. It only warns,
+// because an issuer may have replaced them in the cluster.
+func (b *builder) warnAboutCertificates(set *manifest.Set) {
+	for _, o := range set.Objects {
+		if b.subject.store.owner.disowns(o) {
+			continue
+		}
+		files := map[string][]byte{}
+		switch o.GetKind() {
+		case "Secret":
+			files, _ = secretValues(o.Unstructured)
+		case "ConfigMap":
+			data, _ := o.Object["data"].(map[string]any)
+			for key, text := range data {
+				files[key] = fmt.Append(nil, text)
+			}
+		}
+		name := o.GetKind() + " " + cmp.Or(o.GetNamespace(), b.target.Namespace) + "/" + o.GetName()
+		for _, c := range expiry.InFiles(name, files) {
+			c.Manual = !expiry.Managed(o.Unstructured)
+			for _, warning := range c.Evaluate(b.judged.Ended).Warnings {
+				b.Findings = append(b.Findings, Finding{
+					Check: "OPS-22", Severity: Warning, Location: b.locate(c.Place, nil),
+					WarningCause: "certificate-expires", Message: plain(warning),
+				})
+			}
+		}
 	}
 }

@@ -1,15 +1,18 @@
 package expiry
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/x509"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
@@ -89,8 +92,37 @@ func Last(bundle []*x509.Certificate) *x509.Certificate {
 	return slices.MaxFunc(bundle, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
+// InFiles returns the certificates whose end matters in the keys of a Secret or ConfigMap: all of a chain, and of a
+// bundle the one that expires last, preferably among those that issued a certificate in the same object.
+func InFiles(object string, files map[string][]byte) (all []Certificate) {
+	parsed := map[string][]*x509.Certificate{}
+	var issued []*x509.Certificate
+	for key, data := range files {
+		parsed[key] = issuer.Certificates(data)
+		issued = append(issued, slices.DeleteFunc(slices.Clone(parsed[key]), func(c *x509.Certificate) bool { return issuedBy(c, c) })...)
+	}
+	for _, key := range slices.Sorted(maps.Keys(parsed)) {
+		found := parsed[key]
+		if len(found) > 1 && (issuedBy(found[0], found[0]) || !issuedBy(found[0], found[1])) {
+			issuers := slices.DeleteFunc(slices.Clone(found), func(ca *x509.Certificate) bool {
+				return !slices.ContainsFunc(issued, func(c *x509.Certificate) bool { return issuedBy(c, ca) })
+			})
+			found = []*x509.Certificate{cmp.Or(Last(issuers), Last(found))}
+		}
+		for _, c := range found {
+			if !slices.ContainsFunc(all, func(other Certificate) bool { return other.Equal(c) }) {
+				all = append(all, Certificate{Certificate: c, Place: object + ", key " + key, Fix: "renew it, and reload whatever uses it"})
+			}
+		}
+	}
+	return all
+}
+
+// issuedBy compares only the names, because a bundle can have hundreds of certificates.
+func issuedBy(c, ca *x509.Certificate) bool { return bytes.Equal(c.RawIssuer, ca.RawSubject) }
+
 // Managed reports whether a controller, such as cert-manager, renews the certificate in a Secret.
-func Managed(secret *corev1.Secret) bool {
-	return len(secret.OwnerReferences) > 0 || secret.Annotations["cert-manager.io/certificate-name"] != "" ||
-		secret.Annotations["service.beta.openshift.io/originating-service-name"] != ""
+func Managed(secret metav1.Object) bool {
+	return len(secret.GetOwnerReferences()) > 0 || secret.GetAnnotations()["cert-manager.io/certificate-name"] != "" ||
+		secret.GetAnnotations()["service.beta.openshift.io/originating-service-name"] != ""
 }

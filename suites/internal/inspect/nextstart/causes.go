@@ -40,8 +40,10 @@ var (
 )
 
 const (
-	nodeIDFix  = "Set VAULT_RAFT_NODE_ID to the name of the StatefulSet's pod, or remove node_id so that Vault stores a generated ID with its data."
-	addressFix = "Set VAULT_CLUSTER_ADDR to the pod's DNS name in the headless Service, such as https://$(VAULT_K8S_POD_NAME).vault-internal:8201."
+	replaceVoters = "If Raft already has data, it keeps the old value, and the changed pod can lose its vote: take a snapshot, and " +
+		"replace one standby at a time, with vault operator raft remove-peer and an empty volume. "
+	nodeIDFix  = replaceVoters + "Set VAULT_RAFT_NODE_ID to the name of the StatefulSet's pod, or remove node_id so that Vault stores a generated ID with its data."
+	addressFix = replaceVoters + "Set VAULT_CLUSTER_ADDR to the pod's DNS name in the headless Service, such as https://$(VAULT_K8S_POD_NAME).vault-internal:8201."
 )
 
 // The reasons for which the pods do not form a cluster, or do not return to it.
@@ -103,7 +105,7 @@ var (
 
 // The ways in which the credentials of the seal or the storage are disclosed.
 var (
-	plainCredential = conformance.Cause{ID: "plaintext-credential", Problem: "A credential is stored in plain text outside a Secret", Fix: "Use workload identity, or pass the value from a Secret. Then rotate it, because Git and Helm keep the old one."}
+	plainCredential = conformance.Cause{ID: "plaintext-credential", Problem: "A credential is stored in plain text outside a Secret", Fix: "Use workload identity, or pass the value from a Secret. Once every pod has restarted with a new credential, revoke the old one, because Git and Helm keep it. Revoking it earlier stops the seal or the storage."}
 	unverified      = conformance.Cause{ID: "unverified-connection", Problem: "Vault does not verify the certificate of its seal or storage", Fix: "Enable verification, and configure the CA certificate of the server."}
 	unencrypted     = conformance.Cause{ID: "unencrypted-connection", Problem: "Vault connects to its seal or storage without TLS", Fix: "Enable TLS on the server, and use it in the stanza."}
 )

@@ -239,8 +239,8 @@ func (s *Start) howToReload(l vaulthcl.Listener, pod *running) string {
 	if certErr == nil && (mount == nil || mount.SubPath != "" || mounted.Source != cert.Source) {
 		return "the kubelet does not update that file in a running pod (subPath, or a changed template), so delete the pods one at a time, the active pod last"
 	}
-	return fmt.Sprintf("to reload it without a restart, wait up to 2 minutes for the kubelet to update the file, and send SIGHUP to Vault in each pod: kubectl -n %s exec %s -c %s -- sh -c 'kill -HUP $(pidof vault bao)'",
-		s.Namespace, pod.pod.Name, s.Container)
+	return fmt.Sprintf("to reload it without a restart, wait up to 2 minutes for the kubelet to update the file, and send SIGHUP to Vault in each pod: %s exec %s -c %s -- sh -c 'kill -HUP $(pidof vault bao)'",
+		s.cluster.Kubectl(s.Namespace), pod.pod.Name, s.Container)
 }
 
 var (
@@ -260,6 +260,12 @@ func (s *Start) reloader(pod corev1.Pod, l vaulthcl.Listener) string {
 			return "container " + c.Name
 		}
 	}
+	return s.reloadController()
+}
+
+// reloadController names a controller that appears to update the pod template when a Secret or ConfigMap changes; empty
+// if there is none.
+func (s *Start) reloadController() string {
 	for _, annotations := range []map[string]string{s.workload.Annotations, s.workload.template.Annotations} {
 		for _, key := range slices.Sorted(maps.Keys(annotations)) {
 			if reloadAnnotation.MatchString(key) {

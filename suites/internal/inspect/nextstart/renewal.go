@@ -2,6 +2,9 @@ package nextstart
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,7 +36,8 @@ func (s *Start) reloadsEvery(l vaulthcl.Listener) time.Duration {
 	return every
 }
 
-// CheckRenewal warns about a certificate that cert-manager renews and that Vault would not load again.
+// CheckRenewal warns about a certificate that cert-manager renews, or any other file that changes, and that Vault would
+// not load again.
 func (s *Start) CheckRenewal(ctx context.Context, t *target.Target, c Cluster) (r Report) {
 	byJob := slices.ContainsFunc(readHelpers(ctx, t, s.Namespace, "batch/cronjobs"), func(job helper) bool {
 		return slices.ContainsFunc(job.pod.Spec.Containers, func(c corev1.Container) bool {
@@ -42,19 +46,47 @@ func (s *Start) CheckRenewal(ctx context.Context, t *target.Target, c Cluster) (
 	})
 	for _, l := range vaulthcl.TCPListeners(s.stanzas().Listeners) {
 		const stale = "Vault serves the old certificate until it expires, although cert-manager renews Certificate %s: %s"
-		mount, _ := podspec.MountOf(s.Vault(), l.Attributes[listenerTLS.cert])
 		switch name, reloader := s.requestedCertificate(c, l).Metadata.Name, s.reloader(s.pods()[0], l); {
 		case name == "" || l.Plaintext || byJob || l.Enabled("tls_auto_reload"):
 		case reloader == "":
 			r.Warn(stale, name, "nothing sends SIGHUP or restarts the pods; set "+reloadInterval+" from Vault 2.2, or add a loop that sends SIGHUP when the file changes")
-		case (reloader == reloadInterval || strings.HasPrefix(reloader, "container")) && mount.SubPath != "":
-			r.Warn(stale, name, "the kubelet does not update a file that is mounted with subPath; mount the directory")
 		case strings.HasPrefix(reloader, "the controller") && s.workload.onDelete:
 			r.Warn(stale, name, "with updateStrategy OnDelete, "+reloader+" restarts no pod; send SIGHUP when the file changes")
 		}
 	}
+	s.warnAboutSubPaths(&r)
 	return r
 }
+
+// warnAboutSubPaths reports the mounts through which Vault would keep an old file. A ConfigMap counts only if Vault is
+// known to read the mount, because it may be a script or a file for operators.
+func (s *Start) warnAboutSubPaths(r *Report) {
+	if s.reloadController() != "" && !s.workload.onDelete {
+		return // it recreates the pods
+	}
+	// With a checksum in the pod template, a chart recreates the pods when it changes their configuration.
+	rolls := !s.workload.onDelete && slices.ContainsFunc(slices.Collect(maps.Keys(s.workload.template.Annotations)),
+		func(key string) bool { return strings.Contains(key, "checksum") })
+	config, named := s.Config(), fmt.Sprint(environmentOf(&s.Pod, s.Vault(), corev1.Pod{}))
+	for _, f := range slices.Concat(config.Files, config.Scripted) {
+		named += "\n" + string(f.Data)
+		if !rolls {
+			named += "\n" + f.Path
+		}
+	}
+	for _, m := range s.Vault().VolumeMounts {
+		volume := podspec.VolumeNamed(s.Spec, m.Name)
+		sources := podspec.VolumeReferences(volume, s.Namespace)
+		read := volume.ConfigMap == nil || strings.Contains(named, path.Clean(m.MountPath)) || systemRoots.MatchString(m.MountPath)
+		if m.SubPath+m.SubPathExpr != "" && read && (len(sources) > 0 || volume.Projected != nil || volume.CSI != nil) {
+			r.Warn("%s: volume %s is mounted at %s with subPath, so the kubelet never updates that file, and Vault keeps the old content "+
+				"until its pod is recreated: mount the directory instead", s.workloadName(), m.Name, m.MountPath)
+		}
+	}
+}
+
+// systemRoots matches the directories from which Vault loads the CAs that it trusts by default.
+var systemRoots = regexp.MustCompile(`^/etc/(ssl|pki)/`)
 
 // renewsTokens matches a sidecar that may renew the token of a seal.
 var renewsTokens = regexp.MustCompile(`(vault|bao)\S*[- ](agent|proxy)\b|renew`)

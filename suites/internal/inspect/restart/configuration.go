@@ -66,7 +66,9 @@ func LintConfig(ctx context.Context, r *conformance.Case) error {
 		return err
 	}
 	return OfNextStart(func(ctx context.Context, next Next) nextstart.Report {
-		return next.CheckConfig(ctx, next.Cluster, next.Live, strict)
+		found := next.CheckConfig(ctx, next.Cluster, next.Live, strict)
+		found.Add(next.CheckMigration(ctx, r.Target).Result)
+		return found
 	})(ctx, r)
 }
 
