@@ -29,6 +29,7 @@ var entryStarts = []string{"\n", ",", "[", "{", "- ", "? ", "\u0085", "\u2028", 
 type parser struct {
 	entries, aliased int
 	name             string
+	size             int
 	lines            []string
 	repeated         []repeatedKey // of the object that is being read
 }
@@ -60,7 +61,7 @@ func (p *parser) parse(name string, data []byte) ([]Object, error) {
 	if p.entries > maxEntries {
 		return nil, fmt.Errorf("%s: the input is %w: the limit is %d lines and list items in total; render only the Vault release", name, bounded.ErrTooLarge, maxEntries)
 	}
-	p.name, p.lines = name, strings.Split(text, "\n")
+	p.name, p.size, p.lines = name, len(data), strings.Split(text, "\n")
 	var objects []Object
 	// invalid is the error of the first bad document, and unrelated explains a file in which no document is an object.
 	var invalid, unrelated error
@@ -200,6 +201,8 @@ func looksLikeObject(n *yaml.Node) bool {
 // isPullNotice recognizes what Helm prints before the manifests of a chart from an OCI registry.
 func isPullNotice(n *yaml.Node) bool { return field(n, "Pulled") != "" && !looksLikeObject(n) }
 
+var errSchema = errors.New("is a JSON schema: pass manifests or Helm values instead")
+
 func (p *parser) notManifest(first *yaml.Node) error {
 	switch {
 	case slices.ContainsFunc(p.lines, templateAction.MatchString) && len(first.Content) > 0 && first.Content[0].Kind == yaml.MappingNode:
@@ -208,6 +211,8 @@ func (p *parser) notManifest(first *yaml.Node) error {
 		return p.errorAt(first.Line, helmRelease)
 	case field(first, "apiVersion") != "" && field(first, "version") != "":
 		return fmt.Errorf("%s describes a Helm chart that has not been rendered: pass the output of helm template", p.name)
+	case child(first, "properties") != nil && (field(first, "type") == "object" || field(first, "$schema") != ""):
+		return fmt.Errorf("%s %w", p.name, errSchema)
 	case first.Kind == yaml.MappingNode:
 		return fmt.Errorf("%s %w", p.name, errValues)
 	}

@@ -41,7 +41,7 @@ func read(stdin io.Reader, paths []string, values bool) (*Set, error) {
 		err := r.path(stdin, path)
 		if other := (noObjects{}); values && errors.As(err, &other) && other.values != nil {
 			var o Object
-			o, err = r.valuesOf(other.values)
+			o, err = r.valuesFile(other.values)
 			r.set.Values = append(r.set.Values, o)
 		} else if values && other.empty {
 			err = fmt.Errorf("%w, or write {} in a values file that overrides nothing", err)
@@ -193,14 +193,16 @@ func (r *reader) directoryEntry(root, path string) error {
 	err := r.file(path)
 	if other := (noObjects{}); errors.As(err, &other) {
 		if r.values && other.values != nil {
-			if o, err := r.valuesOf(other.values); err == nil {
+			var o Object
+			o, err = r.valuesFile(other.values)
+			if err == nil {
 				r.set.ValuesInDirectories = append(r.set.ValuesInDirectories, o)
 				absolute, _ := filepath.Abs(path)
 				delete(r.seen, absolute) // it may also be passed by its name
 				return nil
 			}
 		}
-		if !other.empty {
+		if !other.empty && !errors.Is(other.error, errSchema) {
 			r.set.Skipped = append(r.set.Skipped, err.Error())
 		}
 		return nil
@@ -213,6 +215,15 @@ func (r *reader) directoryEntry(root, path string) error {
 	r.set.Skipped = append(r.set.Skipped, err.Error())
 	r.unreadable = append(r.unreadable, unreadable{err: err, root: root, path: path, text: strings.Join(r.lines, "\n")})
 	return nil
+}
+
+// valuesFile returns the values in the file that was parsed last.
+func (r *reader) valuesFile(n *yaml.Node) (Object, error) {
+	if r.size > bounded.LargestText {
+		return Object{}, fmt.Errorf("%s is %w: the limit for a values file is %s; split it, or pass the output of helm template",
+			r.name, bounded.ErrTooLarge, bounded.Size(bounded.LargestText))
+	}
+	return r.valuesOf(n)
 }
 
 var kustomizations = []string{"kustomization.yaml", "kustomization.yml", "Kustomization"}

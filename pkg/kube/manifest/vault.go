@@ -93,7 +93,7 @@ func (s *Set) noVault() error {
 					"pass the directory that it deploys, or the output of helm template with its values", ErrNoVault, o, o.Position())
 			}
 		case bankVaults:
-			return fmt.Errorf("%w, because an operator creates it from %s at %s: pass the output of kubectl get statefulset,service,configmap,pdb,networkpolicy -o yaml", ErrNoVault, o, o.Position())
+			return fmt.Errorf("%w, because an operator creates it from %s at %s: pass the output of kubectl --context CONTEXT get statefulset,service,configmap,pdb,networkpolicy -o yaml", ErrNoVault, o, o.Position())
 		}
 	}
 	switch {

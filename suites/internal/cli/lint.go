@@ -54,8 +54,8 @@ The input is YAML or JSON:
   kustomize --enable-helm'.
 - Helm values, with a local --chart.
 - A repository's root. 'lint' checks its only Vault or overlay, or lists a command for each, also for the values
-  files of an umbrella chart, Helmfile and Terraform. 'lint' applies a Flux Kustomization's targetNamespace and an
-  Application's destination, but no patches.
+  files of an umbrella chart, Helmfile and Terraform. A command includes the files of that Vault's other objects.
+  'lint' applies a Flux Kustomization's targetNamespace and an Application's destination, but no patches.
 
 Separate documents with '---': conflicting top-level keys are refused. Of a repeated object, the last is checked. Of
 a bank-vaults Vault resource, 'lint' checks only the 'config' and whether it stores the root token.

@@ -2,11 +2,15 @@ package cli
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
+
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/testkit/testaccepted"
 )
@@ -61,4 +65,24 @@ func TestLint(t *testing.T) {
 			t.Errorf("lint %q: exit code %d (%v), want %d and %q in:\n%s", c.args, ExitCode(err), err, c.code, c.want, got)
 		}
 	}
+}
+
+func TestLintListsTheOtherObjectsOfEachVault(t *testing.T) {
+	chart, err := filepath.Abs("../lint/helmchart/testdata/vault")
+	g := NewWithT(t)
+	g.Expect(err).NotTo(HaveOccurred())
+	certificate := func(secret string) *fstest.MapFile {
+		return &fstest.MapFile{Data: []byte("{apiVersion: cert-manager.io/v1, kind: Certificate, " +
+			"metadata: {name: server, namespace: vault}, spec: {secretName: " + secret + "}}")}
+	}
+	values := &fstest.MapFile{Data: []byte("server: {env: {TLS_SECRET: vault-tls}}")}
+	t.Chdir(t.TempDir())
+	g.Expect(os.CopyFS(".", fstest.MapFS{
+		"vault/prod.yaml": values, "vault/test.yaml": values,
+		"pki/prod.yaml": certificate("vault-tls"), "pki/test.yaml": certificate("vault-tls"), "pki/web.yaml": certificate("web"),
+		"net/deny.yaml": {Data: []byte("{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny, namespace: vault}}")},
+	})).To(Succeed())
+	err = Run(t.Context(), []string{"lint", "--chart", chart, "."}, io.Discard, io.Discard)
+	g.Expect(err).To(MatchError(ContainSubstring(" vault/prod.yaml net/deny.yaml pki/prod.yaml\n")))
+	g.Expect(err).To(MatchError(HaveSuffix(" vault/test.yaml net/deny.yaml pki/test.yaml")))
 }

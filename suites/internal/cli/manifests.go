@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 )
 
@@ -202,7 +203,7 @@ func (c *Call) read(f chartFlags, base bool, paths ...string) (*manifest.Set, er
 	case f.chart == "" && f.release != "":
 		return nil, usageErrorf("--release requires --chart")
 	}
-	opts := helmchart.Options{Chart: f.chart, Release: f.release, Namespace: c.options.Namespace, Optional: base}
+	opts := helmchart.Options{Chart: f.chart, Release: f.release, Namespace: c.options.Namespace, Optional: base, Related: lint.Related}
 	if f.repositories && len(paths) == 1 && isDirectory(paths[0]) {
 		return helmchart.ReadRepository(c.cmd.Context(), opts, paths[0])
 	}

@@ -170,7 +170,7 @@ func TestUnseenConfiguration(t *testing.T) {
 }
 
 func TestNamespaceElsewhere(t *testing.T) {
-	const hint = "kubectl get namespace vault"
+	const hint = "kubectl --context CONTEXT get namespace vault"
 	for want, edits := range map[string][]string{
 		"":               {"kind: Namespace\nmetadata:\n  name: vault", "kind: Namespace\nmetadata:\n  name: other"},
 		"warning ISO-04": {"enforce: restricted", "enforce: baseline"},

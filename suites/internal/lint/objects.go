@@ -142,7 +142,7 @@ func invalid(o manifest.Object, err error) error {
 	}
 	var mismatch *json.UnmarshalTypeError
 	if !errors.As(err, &mismatch) || mismatch.Field == "" {
-		return fmt.Errorf("%s: %s has an invalid value, such as a date: run kubectl apply --dry-run=server to find it", o.Position(), o)
+		return fmt.Errorf("%s: %s has an invalid value, such as a date: run kubectl --context CONTEXT apply --dry-run=server to find it", o.Position(), o)
 	}
 	want := "a mapping"
 	switch kind := mismatch.Type.Kind().String(); {

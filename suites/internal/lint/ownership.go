@@ -42,6 +42,8 @@ type ownership struct {
 	own map[*unstructured.Unstructured]bool
 	// foreign are the objects without a namespace that are deployed with another application, and so to its namespace.
 	foreign map[*unstructured.Unstructured]bool
+	// referenced has the texts in Vault's objects that may be the name of another object.
+	referenced map[string]bool
 }
 
 func newOwnership(set *manifest.Set, vault manifest.Vault, namespace string) *ownership {
@@ -56,20 +58,20 @@ func newOwnership(set *manifest.Set, vault manifest.Vault, namespace string) *ow
 		source.File, source.Line = set.Origin(vault.File, 0)
 	}
 	w.findForeign(set.Objects, source.File)
-	referenced := map[string]bool{}
+	w.referenced = map[string]bool{}
 	for _, o := range set.Objects {
 		isRelease := o.File == source.File && o.Line == source.Line
 		if isRelease || w.own[o.Unstructured] || w.inNamespace(o) && w.concernsVault(o) {
 			w.own[o.Unstructured] = true
 			forEachText(nil, o.Object, func(path []string, text string) {
-				referenced[text] = referenced[text] || !isRelease && path[0] != "metadata" && path[0] != "data"
+				w.referenced[text] = w.referenced[text] || !isRelease && path[0] != "metadata" && path[0] != "data"
 			})
 		}
 	}
 	for _, o := range set.Objects {
 		if o.GetKind() == "Namespace" {
 			w.own[o.Unstructured] = strings.EqualFold(o.GetName(), namespace)
-		} else if referenced[o.GetName()] && w.inNamespace(o) {
+		} else if w.referenced[o.GetName()] && w.inNamespace(o) {
 			w.own[o.Unstructured] = true
 		}
 	}
@@ -168,23 +170,6 @@ func (w *ownership) hides(o manifest.Object) bool {
 		return !strings.HasSuffix(kind.Kind, "NetworkPolicy") || !w.inNamespace(o)
 	}
 	return false
-}
-
-// appliesFromElsewhere reports whether an object outside the input would apply to Vault if it were deployed.
-func (w *ownership) appliesFromElsewhere(o manifest.Object) bool {
-	switch kind := o.GetKind(); {
-	case kind == "Namespace":
-		return o.GetName() == w.namespace
-	case strings.HasSuffix(kind, "NetworkPolicy") && kind != "NetworkPolicy" && kind != "CiliumNetworkPolicy": // cluster-wide
-		return true
-	case kind == "CiliumNetworkPolicy":
-		return o.GetNamespace() == w.namespace
-	case slices.Contains(attachedKinds, kind):
-		return o.GetNamespace() == w.namespace && w.concernsVault(o)
-	}
-	// An unsealer may run in any namespace.
-	return slices.Contains([]string{"Deployment", "DaemonSet", "StatefulSet", "CronJob", "ConfigMap"}, o.GetKind()) &&
-		strings.Contains(fmt.Sprint(o.Object), "unseal")
 }
 
 // note names a NetworkPolicy that was hidden, because its namespace is only inferred.

@@ -11,7 +11,7 @@ import (
 // configChecks are the checks that Vault's configuration decides without the objects that an operator creates.
 var configChecks = []string{"BOOT-01", "BOOT-09", "ISO-11", "ISO-13", "OPS-05", "OPS-08", "OPS-10", "OPS-11", "OPS-18", "OPS-21", "TLS-05", "TLS-06"}
 
-const operatorNote = "Only the configuration in the bank-vaults resource was checked. To check what the operator creates from it, pass the output of kubectl get all,configmap,pdb,networkpolicy,ingress -o yaml"
+const operatorNote = "Only the configuration in the bank-vaults resource was checked. To check what the operator creates from it, pass the output of kubectl --context CONTEXT get all,configmap,pdb,networkpolicy,ingress -o yaml"
 
 // limitToConfig skips the other checks if the workload was derived from an operator's resource.
 func limitToConfig(vault manifest.Vault, results []runner.StaticResult) {

@@ -1,16 +1,13 @@
 package lint
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
-	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
@@ -89,39 +86,4 @@ func (p *placeholders) withdrawSubstituted(results []runner.StaticResult) []stri
 	}
 	return []string{plain(fmt.Sprintf("Not checked: what depends on %s. Vault and Kubernetes do not expand placeholders, so your deployment "+
 		"must substitute them. To check the values, pass its output, such as that of flux envsubst.", english.ListFirst(slices.Sorted(maps.Keys(p.found)), 10)))}
-}
-
-// withdrawDefinedElsewhere removes the findings that the repository's other objects would resolve, and returns a note
-// about them. Those objects are not simply added, because it is unknown whether and how they are deployed.
-func withdrawDefinedElsewhere(ctx context.Context, set *manifest.Set, file target.File, s subject, results []runner.StaticResult) []string {
-	others := slices.DeleteFunc(slices.Clone(set.Elsewhere), func(o manifest.Object) bool {
-		return s.store.owner.hides(o) || !s.store.owner.appliesFromElsewhere(o)
-	})
-	if len(others) == 0 {
-		return nil
-	}
-	all := *set
-	all.Objects = slices.Concat(others, set.Objects) // the last definition takes effect
-	_, complete, err := runChecks(ctx, &all, file)
-	if err != nil { // one of the other objects is invalid, and so resolves nothing
-		return nil
-	}
-	ids := withdraw(results, definedElsewhere, func(id, cause, message string) bool {
-		r := complete[slices.IndexFunc(complete, func(r runner.StaticResult) bool { return r.ID == id })]
-		if cause == "" {
-			return !slices.Contains(r.Warnings, message)
-		}
-		return !slices.ContainsFunc(r.Findings, func(f report.Finding) bool { return f.Cause == cause })
-	})
-	if len(ids) == 0 {
-		return nil
-	}
-	var files []string
-	for _, o := range others {
-		if !slices.Contains(files, o.File) {
-			files = append(files, o.File)
-		}
-	}
-	return []string{plain(fmt.Sprintf("Not checked in full: %s. The repository has objects for Vault that are not part of the input, in %s. "+
-		"To check them, also pass their directories.", strings.Join(ids, ", "), english.ListFirst(files, 5)))}
 }

@@ -72,7 +72,7 @@ func notesOf(set *manifest.Set, s subject) (notes []string) {
 	const most = 10
 	if namespace := s.store.namespace; s.store.get("", "namespaces", "", namespace).source.Unstructured == nil && !s.vault.Derived() {
 		notes = append(notes, plain(fmt.Sprintf("Not checked: the Pod Security label of Namespace %[1]s, which is not in the manifests. "+
-			"To check it, also pass its manifest or the output of kubectl get namespace %[1]s -o yaml.", namespace)))
+			"To check it, also pass its manifest or the output of kubectl --context CONTEXT get namespace %[1]s -o yaml.", namespace)))
 	}
 	var absent, withheld []string
 	for _, o := range s.start.Absent() {

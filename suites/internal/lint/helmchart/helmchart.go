@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -27,6 +26,9 @@ type Options struct {
 	Release, Namespace string
 	// Optional accepts input that is already rendered, although Chart is set.
 	Optional bool
+	// Related returns the objects in [manifest.Set.Elsewhere] that belong to the Vault in a namespace. If it is set,
+	// the commands that [ReadRepository] lists include their files.
+	Related func(set *manifest.Set, namespace string) []manifest.Object
 
 	// root and repository are set by [ReadRepository].
 	root       string
@@ -113,6 +115,9 @@ func withChart(ctx context.Context, set *manifest.Set, opts Options) (*manifest.
 	if err := in.collect(r); err != nil {
 		return nil, err
 	}
+	if err := in.rejectNoBreakSpaces(); err != nil && !opts.Optional {
+		return nil, err
+	}
 	// Both are empty for a values file, and may contain variables that Flux substitutes. The name becomes the value of
 	// labels, so only the namespace can keep its variables.
 	if len(validation.IsDNS1123Subdomain(r.name)) > 0 {
@@ -136,13 +141,7 @@ func requireNoChart(set *manifest.Set, opts Options) error {
 	if r == nil || r.chart == "" {
 		return err
 	}
-	chart := shellWord(r.chart, "CHART") + " --repo " + shellWord(r.repository, "URL")
-	if strings.HasPrefix(r.repository, "oci://") {
-		chart = shellWord(strings.TrimSuffix(r.repository, "/")+"/"+r.chart, "URL")
-	}
-	if r.version != "" {
-		chart += " --version " + shellWord(r.version, "VERSION")
-	}
+	chart := pullArguments(r.chart, r.repository, r.version)
 	return errors.New(r.String() + " only refers to a chart: run helm pull " + chart + " and pass the archive with --chart, or pass the output of helm template " +
 		shellWord(r.name, "NAME") + " " + chart + " with its values")
 }

@@ -175,6 +175,18 @@ func shellWord(text, placeholder string) string {
 	return placeholder
 }
 
+// pullArguments returns the arguments with which helm pull and helm template find a chart.
+func pullArguments(chart, repository, version string) string {
+	arguments := shellWord(chart, "CHART") + " --repo " + shellWord(repository, "URL")
+	if strings.HasPrefix(repository, "oci://") {
+		arguments = shellWord(strings.TrimSuffix(repository, "/")+"/"+chart, "URL")
+	}
+	if version != "" {
+		arguments += " --version " + shellWord(version, "VERSION")
+	}
+	return arguments
+}
+
 // field is a value in an object, with its path. The value is nil if the field is not set.
 type field struct {
 	manifest.Object

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,6 +26,7 @@ import (
 	"helm.sh/helm/v4/pkg/engine"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 )
 
@@ -71,7 +73,12 @@ func load(name string) (_ *localChart, err error) {
 			local.conditions = append(local.conditions, "tags."+tag)
 		}
 		if !slices.ContainsFunc(c.Dependencies(), func(have *chart.Chart) bool { return have.Name() == needed.Name }) {
-			return nil, fmt.Errorf("--chart: %s lacks its dependency %.60s: run helm dependency build %[1]s", name, needed.Name)
+			fix := "helm dependency build " + shell.Quote(name)
+			if strings.Contains(needed.Repository, "://") && !strings.HasPrefix(needed.Repository, "file:") {
+				fix = fmt.Sprintf("helm pull %s --untar --untardir %s, or %s",
+					pullArguments(needed.Name, needed.Repository, needed.Version), shell.Quote(filepath.Join(name, "charts")), fix)
+			}
+			return nil, fmt.Errorf("--chart: %s lacks its dependency %.60s: run %s", name, needed.Name, fix)
 		}
 	}
 	return local, nil

@@ -19,6 +19,9 @@ import (
 // maxCommands limits the commands that are listed, because each one is rendered first.
 const maxCommands = 20
 
+// unknownChart stands for a chart that the repository does not name.
+const unknownChart = "CHART"
+
 // CandidatesError lists the commands that check each Vault in a directory. Its lines are safe to print.
 type CandidatesError struct{ lines []string }
 
@@ -41,7 +44,7 @@ func ReadRepository(ctx context.Context, opts Options, root string) (set *manife
 	}
 	opts.repository = indexRepository(opts.root, charts...)
 	unread := english.ListFirst(opts.repository.toolFiles, 5) + ", because lint does not evaluate Terraform or Helmfile: " +
-		"pass the output of helmfile template, helm get manifest or kubectl get -o yaml"
+		"pass the output of helmfile template, helm get manifest or kubectl --context CONTEXT get -o yaml"
 	defer func() {
 		if set != nil && len(opts.repository.toolFiles) > 0 {
 			set.Skipped, set.UnreadUnsealers = append([]string{unread}, set.Skipped...), opts.repository.unsealers
@@ -70,12 +73,15 @@ func ReadRepository(ctx context.Context, opts Options, root string) (set *manife
 		return only, nil
 	case len(s.toolFiles) > 0 && len(s.installers) == 0 && !s.broken: // the error is about an unrelated file
 		err = errors.New(unread)
+	case len(s.found) > 0 && len(s.installers) == 0 && !s.broken && opts.Chart == "":
+		err = unselected{err}
 	case len(s.found) == 0 && !slices.ContainsFunc(s.problems, func(problem string) bool { return problem != err.Error() }):
 		return set, readErr
 	}
 	if !isUnselected(err) && !slices.Contains(s.localCharts, s.root) {
 		s.addProblem(err)
 	}
+	s.addRelatedFiles(ctx)
 	return nil, s.list()
 }
 
@@ -136,16 +142,18 @@ func (s *search) run(ctx context.Context) {
 			s.tryFile(ctx, file)
 		}
 	}
-	if s.opts.Chart == "" && len(s.found)+len(s.toolFiles) == 0 {
+	if s.opts.Chart == "" && len(s.found) == 0 {
 		s.addLocalCharts(ctx)
 	}
-	if s.opts.Chart == "" && len(s.toolFiles) == 0 || len(s.found) > 0 && len(s.problems) == 0 {
+	// Without a chart, the error of a release already names the next step.
+	if len(s.installers) > 0 && (s.opts.Chart == "" && len(s.toolFiles) == 0 || len(s.found) > 0 && len(s.problems) == 0) {
 		return
 	}
 	// Helmfile, Terraform, an umbrella chart or an ApplicationSet may use these.
 	releases := s.found
 	for _, file := range s.values {
-		if slices.ContainsFunc(releases, func(c installation) bool { return slices.Contains(c.paths, file) }) {
+		inLocalChart := s.opts.Chart == "" && slices.ContainsFunc(s.localCharts, func(dir string) bool { return isBelow(dir, file) })
+		if inLocalChart || slices.ContainsFunc(releases, func(c installation) bool { return slices.Contains(c.paths, file) }) {
 			continue
 		}
 		paths := []string{file}
@@ -153,7 +161,7 @@ func (s *search) run(ctx context.Context) {
 			paths = []string{shared, file}
 		}
 		if s.opts.Chart == "" {
-			s.found = append(s.found, installation{opts: Options{Chart: "CHART"}, paths: paths})
+			s.found = append(s.found, installation{opts: Options{Chart: unknownChart}, paths: paths})
 			continue
 		}
 		s.addProblem(s.try(ctx, installation{opts: s.opts, paths: paths}))
@@ -276,6 +284,10 @@ func (s *search) list() *CandidatesError {
 	}
 	for _, c := range s.found {
 		lines = append(lines, c.command())
+	}
+	if slices.ContainsFunc(s.found, func(c installation) bool { return c.opts.Chart == unknownChart }) {
+		lines = append(lines, unknownChart+" is the archive from helm pull, such as helm pull vault --repo https://helm.releases.hashicorp.com. "+
+			"To include Vault's other objects in this repository, run vaultproof lint --chart "+unknownChart+" "+shell.Quote(s.root))
 	}
 	if s.truncated {
 		lines = append(lines, "There are more: pass a subdirectory to list them")

@@ -52,7 +52,7 @@ var (
 	deploys  = regexp.MustCompile(`(?m)^\s*resource\s+"(helm|kubernetes|kubectl)_|^releases:`)
 	unseals  = regexp.MustCompile(`(?m)^[^#\n]*(operator\W+unseal|sys/unseal|bank-vaults|/vault-init\b|unsealer|/vault-(auto)?unseal\b.?:)`)
 	// serverValue matches the keys that distinguish the values of Vault's chart from those of others with a server.
-	serverValue = regexp.MustCompile(`[\s{"](ha|standalone|dataStorage|auditStorage)"?:`)
+	serverValue = regexp.MustCompile(`[\s{\["](ha|standalone|dataStorage|auditStorage)"?:`)
 )
 
 // indexRepository ignores the files that it cannot read, because a repository also has templates and other tools' files.
@@ -141,13 +141,16 @@ func (r *repository) add(path string) {
 	}
 	r.broken = r.broken || bytes.Contains(data, []byte("\nkind:"))
 	values, err := manifest.ParseValues(path, data)
-	if err != nil {
-		return
-	}
-	wrapped := slices.ContainsFunc(r.charts, func(name string) bool { return rootOf(values).at(name, "server").value != nil })
-	if wrapped || rootOf(values).at("server").value != nil && (r.mentionsChart([]byte(relative)) || serverValue.Match(data)) {
+	if err == nil && isVaultValues(values, r.mentionsChart([]byte(relative)), r.charts...) {
 		r.values = append(r.values, path)
 	}
+}
+
+// isVaultValues reports whether a file has values for a Vault server. near means that its path suggests so.
+func isVaultValues(values manifest.Object, near bool, charts ...string) bool {
+	root := rootOf(values)
+	wrapped := slices.ContainsFunc(charts, func(name string) bool { return root.at(name, "server").value != nil })
+	return wrapped || root.at("server").value != nil && (near || serverValue.MatchString(fmt.Sprint(root.value)))
 }
 
 func (r *repository) addChart(path string) {

@@ -12,11 +12,7 @@ const globalKey = "global"
 
 // unwrap replaces the values of an umbrella chart by those that it passes to this chart.
 func (in *inputs) unwrap() error {
-	defaults := defaultsOf(in.chart.Chart)
-	forChart := func(value any) bool {
-		fields, _ := value.(map[string]any)
-		return slices.ContainsFunc(keysOf(fields), func(key string) bool { return key != globalKey && defaults[key] != nil })
-	}
+	defaults, forChart := defaultsOf(in.chart.Chart), in.chart.declaresAny
 	var layers, globals []layer
 	for _, l := range in.layers {
 		// Other charts have a server section too, so an alias counts only if it contains the chart's name.
@@ -52,6 +48,13 @@ func (in *inputs) unwrap() error {
 	}
 	in.layers = append(layers, globals...) // a parent's globals take precedence
 	return nil
+}
+
+// declaresAny reports whether a value is a mapping with a key of this chart, other than the globals of any chart.
+func (c *localChart) declaresAny(value any) bool {
+	fields, _ := value.(map[string]any)
+	defaults := defaultsOf(c.Chart)
+	return slices.ContainsFunc(keysOf(fields), func(key string) bool { return key != globalKey && defaults[key] != nil })
 }
 
 func keysOf(values map[string]any) []string { return slices.Sorted(maps.Keys(values)) }

@@ -68,7 +68,7 @@ func (in *inputs) collect(r *release) (err error) {
 	}
 	in.addUnused()
 	for _, o := range in.set.ValuesInDirectories {
-		if !slices.ContainsFunc(in.layers, func(l layer) bool { return l.file == o.File }) {
+		if in.mayBeForRelease(o, r) && !slices.ContainsFunc(in.layers, func(l layer) bool { return l.file == o.File }) {
 			in.set.Skipped = append(in.set.Skipped, o.File+" has values that the release does not name: to use it, pass it as well")
 		}
 	}
@@ -81,6 +81,12 @@ func (in *inputs) collect(r *release) (err error) {
 	}
 	in.resolvePlaceholders(r)
 	return err
+}
+
+// mayBeForRelease tells the values for this chart from those of other applications, which may use the same keys.
+func (in *inputs) mayBeForRelease(o manifest.Object, r *release) bool {
+	near := filepath.Dir(o.File) == filepath.Dir(r.object.File) || strings.Contains(o.File, in.chart.Name())
+	return isVaultValues(o, near, in.chart.Name()) || near && in.chart.declaresAny(o.Object)
 }
 
 func (in *inputs) addUnused() {

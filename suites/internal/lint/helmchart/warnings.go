@@ -52,3 +52,27 @@ func (in *inputs) warnMisplaced(f field, valid ...string) {
 		}
 	}
 }
+
+// misplacedSpace matches a key or a value in which a no-break space stands where YAML requires a regular one.
+var misplacedSpace = regexp.MustCompile(`^([\w./-]+:|-)?\x{a0}|^\S+\x{a0}$`)
+
+// rejectNoBreakSpaces reports values that are valid YAML, but not what they look like: Helm reads "enabled: false" with
+// a no-break space as one string. Annotations are free text.
+func (in *inputs) rejectNoBreakSpaces() (err error) {
+	for _, l := range in.layers {
+		mapLeaves(nil, l.values, func(path []string, leaf any) any {
+			i := slices.IndexFunc(path, misplacedSpace.MatchString)
+			text, _ := leaf.(string)
+			annotation := len(path) > 1 && strings.HasSuffix(strings.ToLower(path[len(path)-2]), "annotations")
+			if i >= 0 {
+				path = path[:i+1]
+			}
+			if err == nil && (i >= 0 || misplacedSpace.MatchString(text) && !annotation) {
+				err = fmt.Errorf("%s:%d: the key or the value of %s contains a no-break space (U+00A0): replace it with a regular space",
+					l.file, l.line(0, path), strings.ReplaceAll(dotted(path), "\u00a0", ""))
+			}
+			return leaf
+		})
+	}
+	return err
+}
