@@ -239,8 +239,8 @@ func (s *Start) howToReload(l vaulthcl.Listener, pod *running) string {
 	if certErr == nil && (mount == nil || mount.SubPath != "" || mounted.Source != cert.Source) {
 		return "the kubelet does not update that file in a running pod (subPath, or a changed template), so delete the pods one at a time, the active pod last"
 	}
-	return fmt.Sprintf("to reload it without a restart, wait up to 2 minutes for the kubelet to update the file, and send SIGHUP to Vault in each pod: %s exec %s -c %s -- sh -c 'kill -HUP $(pidof vault bao)'",
-		s.cluster.Kubectl(s.Namespace), pod.pod.Name, s.Container)
+	return fmt.Sprintf("to reload it without a restart, wait up to 2 minutes for the kubelet to update the file, and send SIGHUP to Vault in each pod: kubectl --context CONTEXT -n %s exec %s -c %s -- sh -c 'kill -HUP $(pidof vault bao)'",
+		s.Namespace, pod.pod.Name, s.Container)
 }
 
 var (

@@ -92,8 +92,6 @@ func TestCheckReload(t *testing.T) {
 
 	d := newDeployment(t)
 	renew(d)
-	d.Start.cluster.Context = "prod"
-	expectReport(t, d.CheckReload(t.Context(), d.live, d.now), "fail kubectl --context prod -n vault exec")
 	served, mounted := d.live.pods[0].chain[0], firstCertificate(d.Contents[tlsObject].Data["tls.crt"])
 	expectReport(t, d.CheckReload(t.Context(), d.live, d.now), "fail Secret vault/tls, key tls.crt: has a certificate that expires on "+
 		mounted.NotAfter.UTC().Format(time.RFC3339)+", but pods vault-0, vault-1, vault-2 still serve one that expires on "+served.NotAfter.UTC().Format(time.RFC3339))

@@ -16,8 +16,6 @@ import (
 type Start struct {
 	podspec.Pod
 	workload workload
-	// cluster is named in the commands that findings print.
-	cluster target.ClusterSelection
 }
 
 // Read reads the pod template and the objects that it refers to. An object that cannot be read is not an error.
@@ -30,7 +28,7 @@ func Read(ctx context.Context, t *target.Target) (*Start, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Start{Namespace: t.Namespace, Container: t.Container, Spec: w.template.Spec, workload: w, cluster: t.Cluster}
+	s := &Start{Namespace: t.Namespace, Container: t.Container, Spec: w.template.Spec, workload: w}
 	s.Contents = map[podspec.Object]podspec.Content{}
 	all, used := podspec.References(s.Spec, s.Namespace), s.UsedByVault()
 	for _, r := range all {

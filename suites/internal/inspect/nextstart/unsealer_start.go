@@ -213,7 +213,7 @@ func (all *Unsealers) podObstacles(ctx context.Context, r *Report, u *Unsealer) 
 		if why == "" {
 			return nil
 		}
-		cause := withFix(unsealerDown, "Find the cause with "+all.target.Cluster.Kubectl(pod.Namespace)+" describe pod "+pod.Name+".")
+		cause := withFix(unsealerDown, "Find the cause with kubectl --context CONTEXT -n "+pod.Namespace+" describe pod "+pod.Name+".")
 		found = []obstacle{{cause, "its pod " + pod.Name + " " + why, certain}}
 	}
 	return found
