@@ -16,6 +16,8 @@ type Cause struct {
 	// Risk, Problem and Fix replace those of the check's [Remediation], if they are set.
 	Risk         Risk
 	Problem, Fix string
+	// Example belongs to Fix. A cause with its own Fix does not get the Example of the check.
+	Example string
 	// Legacy means that the check reported this cause before acceptances named causes. An acceptance that names only
 	// the check covers its Legacy causes, and its errors without a Cause.
 	Legacy bool
@@ -143,8 +145,9 @@ type Remediation struct {
 	Problem string
 	// Impact is what can happen if the problem is not fixed.
 	Impact string
-	// Fix describes how to fix the problem.
+	// Fix describes how to fix the problem. If that can break a running Vault or its clients, it states that first.
 	Fix string
-	// Example contains the manifest lines, configuration or commands of the fix. It is optional.
+	// Example contains the manifest lines, configuration or commands of the fix. It is optional. See [InCluster] for
+	// kubectl commands.
 	Example string
 }

@@ -149,8 +149,9 @@ func (r *Case) result(err error, took time.Duration) report.Check {
 	return result
 }
 
-// forProduct adapts a message to OpenBao, whose chart has the same values.
+// forProduct adapts a message to the cluster, and to OpenBao, whose chart has the same values.
 func (r *Case) forProduct(message string) string {
+	message = InCluster(r.Target, message)
 	if r.Traits.Product != target.ProductOpenBao {
 		return message
 	}

@@ -18,7 +18,7 @@ func (r *Case) findingsOf(err error) (findings []report.Finding) {
 		f.Detail = bounded.Redact(part.cause.Detail)
 		f.Formerly = part.cause.Formerly
 		if c := part.cause; c.Risk != 0 || c.Problem != "" || c.Fix != "" {
-			f.Advice = &report.Advice{Rank: int(c.Risk), Problem: c.Problem, Fix: r.forProduct(c.Fix)}
+			f.Advice = &report.Advice{Rank: int(c.Risk), Problem: c.Problem, Fix: r.forProduct(c.Fix), Change: r.forProduct(c.Example)}
 		}
 		if blocked, ok := errors.AsType[report.BlockedError](part.error); ok && blocked.By != r.Check.ID {
 			f.BlockedBy = blocked.By

@@ -44,7 +44,7 @@ type warning struct {
 }
 
 func (r *Case) warn(w warning) {
-	w.Check, w.Text = r.Check.ID, r.redact(w.Text)
+	w.Check, w.Text = r.Check.ID, r.redact(r.forProduct(w.Text))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.ContainsFunc(r.warnings, func(other warning) bool { return other.Text == w.Text }) {

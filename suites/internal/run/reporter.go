@@ -139,6 +139,7 @@ func (rp *reporter) fitFixes(r *report.Report, checks []conformance.Check) []con
 	run.UnsealerFix = rp.gates.unsealerFix()
 	checks = slices.Clone(checks)
 	for i, c := range checks {
+		checks[i].Remediation.Example = conformance.InCluster(rp.vault.target, c.Remediation.Example)
 		if fix := run.Fix(c.ID, c.Remediation.Fix); fix != c.Remediation.Fix {
 			checks[i].Remediation.Fix, checks[i].Remediation.Example = fix, ""
 		}

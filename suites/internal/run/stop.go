@@ -23,8 +23,8 @@ import (
 var otherPodFailed = conformance.Cause{
 	ID: "other-pod-failed", Risk: conformance.RiskOutage,
 	Problem: "Vault crashed or sealed in a pod that the fault did not affect",
-	Fix: "Read that pod's events and its log (kubectl logs --previous). Check that its memory limit suffices for an " +
-		"active pod, and that its liveness probe tolerates an election.",
+	Fix: "Read that pod's events and the log of its previous container. Check that its memory limit suffices " +
+		"for an active pod, and that its liveness probe tolerates an election.",
 }
 
 // haltNotes tells the user in advance how to halt the plan's disruptions, or that they are halted already.
