@@ -26,7 +26,9 @@ var boot01 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "The pods do not form one cluster in which every pod is a voter",
 		Impact:  "Losing one more pod can cost the cluster its quorum.",
-		Fix:     "List the Raft peers, remove those that no longer exist, and join the pods that are missing.",
+		Fix: "Removing a peer that still runs takes it out of the cluster, and a pod of a second cluster can join " +
+			"only after its data is deleted. List the Raft peers, and remove only those whose pods no longer exist. " +
+			"Take a snapshot of each cluster before you join the missing pods.",
 		Example: `vault operator raft list-peers
 vault operator raft remove-peer NODE
 `,
@@ -77,7 +79,8 @@ var _ = conformance.Lint(boot01, conformance.Static{
 
 var noHighAvailability = conformance.Cause{
 	ID: "no-high-availability", Risk: conformance.RiskData, Problem: "Several pods run on a storage without high availability",
-	Fix: "Use Raft storage, set ha_enabled if the storage supports it, or run one replica.",
+	Fix: "Another storage starts empty, and one replica serves only the data of the first pod, so back up each " +
+		"pod's data first. Then set ha_enabled if the storage supports it, migrate to Raft, or run one replica.",
 }
 
 // electOneActive verifies that several pods have a storage that elects one of them. OPS-21 reports storage in memory.

@@ -30,8 +30,10 @@ var boot07 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "The initial root token is still valid",
 		Impact:  "Anyone who reads it has unlimited access to Vault, with no expiry.",
-		Fix:     "Make sure that administrators can log in another way. Then revoke the token, and disable its versions in the key store.",
-		Example: "vault token revoke -self\n",
+		Fix: "Revoking the token also revokes the leases that it created. Make sure that administrators can log in " +
+			"another way. Then revoke it with -mode=orphan, which keeps its child tokens, and disable its versions " +
+			"in the key store.",
+		Example: "vault token revoke -mode=orphan ROOT_TOKEN\n",
 	},
 }
 

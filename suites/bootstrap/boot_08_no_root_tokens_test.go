@@ -56,12 +56,12 @@ func TestRootTokenOutsideTheSample(t *testing.T) {
 		testutil.Must(t, err)
 		return v.Client(secret.Auth.ClientToken)
 	}
-	expect := func(name string, c *api.Client, beyondSample bool, suspected int, want string) {
+	expect := func(name string, c *api.Client, limit int, suspected int, want string) {
 		t.Helper()
 		sample, err := walk.SampleTokens(t.Context(), c, random, 0)
 		testutil.Must(t, err)
 		search := newRootSearch(sample)
-		testutil.Must(t, search.complete(t.Context(), c, random, beyondSample))
+		testutil.Must(t, search.complete(t.Context(), c, random, limit))
 		testutil.WantError(t, name, matchResult(search, findNoRootToken()), want)
 		if search.suspected != suspected || search.sampled() != (want == "") {
 			t.Errorf("%s: %d suspected root tokens after %s, want %d", name, search.suspected, search.coverage, suspected)
@@ -72,21 +72,21 @@ func TestRootTokenOutsideTheSample(t *testing.T) {
 	}
 	testutil.Must(t, root.Sys().PutPolicy("audit", audit.Policy))
 	auditor := create("audit", "1h")
-	expect("the supplied root token", root, true, 0, "")
-	expect("the initial root token", auditor, true, 1, "by auth/token/root")
-	expect("the initial root token in an audit", auditor, false, 1, "")
+	expect("the supplied root token", root, maxSearched, 0, "")
+	expect("the initial root token", auditor, maxSearched, 1, "by auth/token/root")
+	expect("the initial root token beyond the limit", auditor, 0, 1, "")
 
 	second := create("root", "")
 	testutil.Must(t, root.Auth().Token().RevokeSelf(""))
-	expect("a root token that never expires", auditor, true, 1, "by auth/token/create")
+	expect("a root token that never expires", auditor, maxSearched, 1, "by auth/token/create")
 
 	sample, err := walk.SampleTokens(t.Context(), auditor, random, walk.MaxTokens)
 	testutil.Must(t, err)
 	testutil.Must(t, second.Auth().Token().RevokeSelf(""))
 	search := newRootSearch(sample)
-	testutil.Must(t, search.complete(t.Context(), auditor, random, true))
+	testutil.Must(t, search.complete(t.Context(), auditor, random, maxSearched))
 	testutil.WantError(t, "a root token that was revoked after the sample", matchResult(search, findNoRootToken()), "")
-	expect("no root token", auditor, true, 0, "")
+	expect("no root token", auditor, maxSearched, 0, "")
 }
 
 // A stale accessor has no lease, like the initial root token. Only the remaining lookups distinguish them.
@@ -97,12 +97,7 @@ func TestStaleAccessorIsNoRootToken(t *testing.T) {
 	}
 	sample, err := walk.SampleTokens(t.Context(), root, random, 0)
 	search := newRootSearch(sample)
-	if err := errors.Join(err, search.complete(t.Context(), root, random, search.nearlyComplete())); err != nil || search.suspected != 1 || search.sampled() || len(search.roots) > 0 {
+	if err := errors.Join(err, search.complete(t.Context(), root, random, maxSearched)); err != nil || search.suspected != 1 || search.sampled() || len(search.roots) > 0 {
 		t.Errorf("%d suspected and %d found after %s: %v", search.suspected, len(search.roots), search.coverage, err)
-	}
-	for total, want := range map[int]bool{2120: true, 50_000: false} {
-		if search.coverage = (report.Coverage{Checked: walk.MaxTokens, Total: total}); search.nearlyComplete() != want {
-			t.Errorf("an audit searches all of %d tokens: want %t", total, want)
-		}
 	}
 }

@@ -35,7 +35,9 @@ var boot09 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "A root token can be generated from unseal keys without authentication",
 		Impact:  "Anyone who collects enough unseal keys gains full control of Vault, regardless of policies.",
-		Fix:     "Remove enable_unauthenticated_access from the configuration.",
+		Fix: "Without this setting, the unseal keys no longer help an administrator who is locked out. Keep a token " +
+			"that can update sys/generate-root/*, and then remove enable_unauthenticated_access from the " +
+			"configuration.",
 	},
 }
 

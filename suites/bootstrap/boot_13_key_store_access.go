@@ -36,7 +36,8 @@ var boot13 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Service accounts other than Vault's can read its unseal keys",
 		Impact:  "Anyone who can run a pod with such a service account can decrypt Vault's data.",
-		Fix:     "Grant access per secret, and only to Vault's service account.",
+		Fix: "A pod that loses its access to the keys stays sealed after its next restart. First grant Vault's " +
+			"service account access to each secret, and then remove the wider grants.",
 	},
 }
 

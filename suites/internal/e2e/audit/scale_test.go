@@ -6,8 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -59,8 +57,7 @@ func TestAuditAtScale(t *testing.T) {
 		}
 	}
 	roots := expect.Check(t, r.Report, "BOOT-08")
-	warned := slices.ContainsFunc(roots.Warnings, func(w string) bool { return strings.Contains(w, "auth/token/tidy") })
-	if roots.Status != report.Failed && (!warned || len(roots.Coverage) == 0) {
+	if roots.Status != report.Failed {
 		t.Errorf("BOOT-08 %s with the coverage %v and the warnings %q, want a report of the root token", roots.Status, roots.Coverage, roots.Warnings)
 	}
 }
