@@ -13,7 +13,7 @@ var (
 	_ = conformance.Explain(iso04, podNotRestricted, forbiddenVolume, forbiddenSysctl, hostAccessed)
 	_ = conformance.Explain(iso05, noPolicy)
 	_ = conformance.Explain(iso06, noPolicy, blockedEgress, blockedClusterPort, blockedInjector)
-	_ = conformance.Explain(iso07, cannotLabel, noAccountToken)
+	_ = conformance.Explain(iso07, cannotLabel, cannotListPods, noAccountToken)
 	_ = conformance.Explain(iso08, mlockNotSet)
 	_ = conformance.Explain(iso09, noBudget, severalBudgets, noEviction, unhealthyPodStays)
 	_ = conformance.Explain(iso09, readiness.SealedIsReady, readiness.StandbysAreNotReady)

@@ -33,12 +33,15 @@ var iso07 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault's service account can change labels on the Vault pods, and only on them, and cannot read Secrets, exec into containers or escalate its permissions",
 	Source:    "vault-on-gke terraform/k8s.tf, resource_names; vault-helm's discovery role covers all pods of the namespace",
-	Observe:   "runs SubjectAccessReviews for the service account of the Vault pods, including one for each Secret in the namespace that the pods do not already use",
+	Observe: "runs SubjectAccessReviews for the service account of the Vault pods, including one for each Secret in the namespace that the pods do not already use. " +
+		"If retry_join has auto_join with provider=k8s, list on pods is allowed, and its absence is a warning",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "Vault's service account has excessive permissions",
 		Impact:  "An attacker who compromises a Vault pod can move further through the Kubernetes API.",
-		Fix:     "Allow it only to get and patch the Vault pods, by name.",
+		Fix: "A sidecar or an unsealer that shares the service account loses its other permissions, and a pod that " +
+			"the Role does not name cannot set its label. Allow the account only to get and patch the Vault pods, by " +
+			"name, and keep its binding to system:auth-delegator.",
 		Example: `rules:
   - {apiGroups: [""], resources: [pods], resourceNames: [vault-0, vault-1, vault-2], verbs: [get, patch]}
 `,
@@ -60,12 +63,12 @@ var _ = conformance.Assert(iso07, conformance.Conformance, func(ctx ginkgo.SpecC
 	reviews := conformance.Observe(reviewAll(ctx, r.Target, account, accessRequests(r.Target.Namespace, activeLabel, pods)))
 	byName, err := reviewSecrets(ctx, r, account, template.Spec, reviews)
 	r.Unchecked("whether "+account+" can read individual Secrets by name", err)
-	reviews = withoutAutoJoin(ctx, r, append(reviews, byName...))
+	reviews = markAutoJoin(ctx, r, append(reviews, byName...), true)
 	r.Measure("access_questions_total", float64(len(reviews)))
 	failure := r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(reviews).To(allowOnlyOwnLabels(r.Target.Namespace + "/" + account)) }))
 	// The reviews above cover the pods that have the label.
 	unlabeled := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return p.Labels[activeLabel] != "" })
-	return errors.Join(failure, checkRegistration(ctx, r, unlabeled, func(string) (string, bool) { return "", true }))
+	return errors.Join(failure, checkRegistration(ctx, r, unlabeled, "", true))
 })
 
 var _ = conformance.Lint(iso07, conformance.Static{
@@ -78,16 +81,17 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 		return err
 	}
 	if r.Target.LiveTemplate() != nil { // the API server knows all roles, and only a missing permission blocks a restart
-		return checkRegistration(ctx, r, pods, func(string) (string, bool) { return "", true })
+		return checkRegistration(ctx, r, pods, "", true)
 	}
 	spec := pods[0].Spec
 	account := cmp.Or(spec.ServiceAccountName, "default")
 	all := slices.DeleteFunc(accessRequests(r.Target.Namespace, target.ActiveLabel, pods), func(q accessRequest) bool { return q.may })
 	reviews := conformance.Observe(reviewAll(ctx, r.Target, account, all))
 	single := conformance.Observe(reviewSecrets(ctx, r, account, spec, reviews))
+	role, complete := declaredPodRole(ctx, r.Target, account)
 	return errors.Join(
-		checkRegistration(ctx, r, pods, func(account string) (string, bool) { return declaredPodRole(ctx, r.Target, account) }),
-		checkPermissions(r.Target.Namespace+"/"+account, withoutAutoJoin(ctx, r, append(reviews, single...))),
+		checkRegistration(ctx, r, pods, role, complete),
+		checkPermissions(r.Target.Namespace+"/"+account, markAutoJoin(ctx, r, append(reviews, single...), complete)),
 	)
 }
 
@@ -191,6 +195,8 @@ type accessReview struct {
 	reason  string
 	// everywhere means that an excessive permission in one namespace is also granted in all others.
 	everywhere bool
+	// autoJoin marks the request with which auto_join finds the other pods.
+	autoJoin bool
 }
 
 // reviewAll runs the access reviews concurrently and returns the results in the order of the requests.
@@ -236,19 +242,29 @@ func checkPermissions(account string, reviews []accessReview) error {
 			wrong = append(wrong, cause.Errorf("", "cannot %s, which Vault needs to publish its state", a))
 		}
 	}
-	cause, want := excessivePermissions, "want"
+	cause, want, needed := excessivePermissions, "want", "get and patch on the Vault pods, limited by resourceNames"
 	if slices.ContainsFunc(reviews, func(a accessReview) bool { return a.allowed && a.Subresource == "token" }) {
 		want = "except for what the Kubernetes secrets engine needs, want"
 		cause.Fix = "If you use the Kubernetes secrets engine, keep its permissions, but bind them only in the namespaces that it serves, " +
 			"or to its own service account (service_account_jwt). Otherwise allow only get and patch on the Vault pods, by name."
 	}
+	if slices.ContainsFunc(reviews, func(a accessReview) bool { return a.autoJoin }) {
+		needed += ", and list on pods for auto_join"
+		cause.Fix = cmp.Or(cause.Fix, iso07.Remediation.Fix) + " " + cannotListPods.Fix
+		cause.Example = iso07.Remediation.Example + autoJoinRule
+	}
 	for _, reason := range slices.Sorted(maps.Keys(excess)) {
-		wrong = append(wrong, cause.Of(digestOf(excess[reason])).With(scopeOf(excess[reason])).Errorf("", "can %s (%s)", grouped(excess[reason]), cmp.Or(reason, "no reason given")))
+		// The cause still counts the permission for auto_join, because accepted files identify the whole set.
+		all := excess[reason]
+		unneeded := slices.DeleteFunc(slices.Clone(all), accessReview.onlyForAutoJoin)
+		if len(unneeded) > 0 {
+			wrong = append(wrong, cause.Of(digestOf(all)).With(scopeOf(all)).Errorf("", "can %s (%s)", grouped(unneeded), cmp.Or(reason, "no reason given")))
+		}
 	}
 	if len(wrong) == 0 {
 		return nil
 	}
-	return fmt.Errorf("Vault's service account %s %w; %s only get and patch on the Vault pods, limited by resourceNames (in HashiCorp's chart, set server.serviceAccount.serviceDiscovery.enabled=false and bind your own Role)", account, conformance.Join("; ", wrong...), want)
+	return fmt.Errorf("Vault's service account %s %w; %s only %s (in HashiCorp's chart, set server.serviceAccount.serviceDiscovery.enabled=false and bind your own Role)", account, conformance.Join("; ", wrong...), want, needed)
 }
 
 // digestOf identifies a set of permissions, so that an acceptance does not cover one that is added later. It ignores the

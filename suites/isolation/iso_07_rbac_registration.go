@@ -16,7 +16,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
@@ -36,8 +35,8 @@ var (
 const accountDirectory = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 // checkRegistration verifies that a Vault with Kubernetes service registration has a token, and may label the pods.
-// complete reports whether the access reviews can see all of Vault's permissions, and may name the role to fix.
-func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.Pod, complete func(account string) (role string, _ bool)) error {
+// complete means that the access reviews can see all of Vault's permissions. role may name the role to fix.
+func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.Pod, role string, complete bool) error {
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	config, hidden := start.Config().Parse()
 	if len(config.ServiceRegistration.OfType("kubernetes")) == 0 {
@@ -46,11 +45,7 @@ func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.P
 	}
 	account := cmp.Or(start.Spec.ServiceAccountName, "default")
 	failure := r.Proven(checkAccountToken(ctx, r, start, account))
-	if !r.Traits.ActiveRoute || len(pods) == 0 {
-		return failure
-	}
-	role, seen := complete(account)
-	if !seen {
+	if !r.Traits.ActiveRoute || len(pods) == 0 || !complete {
 		return failure
 	}
 	if role != "" {
@@ -72,24 +67,6 @@ func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.P
 	slices.Sort(verbs)
 	return errors.Join(failure, cannotLabel.Errorf("", "no RBAC rules allow Vault's service account %s/%s to %s pod %s, so service_registration cannot set the active label, and the active Service has no endpoint while such a pod is active%s",
 		r.Target.Namespace, account, strings.Join(slices.Compact(verbs), " or "), strings.Join(slices.Compact(names), ", "), role))
-}
-
-// withoutAutoJoin omits the permission to list pods if auto_join requires it. Among other excessive permissions it
-// remains, because accepted files identify those as a set.
-func withoutAutoJoin(ctx context.Context, r *conformance.Case, reviews []accessReview) []accessReview {
-	rest := slices.DeleteFunc(slices.Clone(reviews), func(a accessReview) bool {
-		return a.allowed && a.Verb == "list" && a.Resource == "pods" && !strings.Contains(a.reason, "ClusterRoleBinding")
-	})
-	if len(rest) == len(reviews) || slices.ContainsFunc(rest, func(a accessReview) bool { return a.allowed && !a.may }) {
-		return reviews
-	}
-	config, _ := conformance.Observe(nextstart.ReadManifests(ctx, r.Target)).Config().Parse()
-	for _, join := range vaulthcl.RetryJoins(config.Storage...) {
-		if strings.Contains(join.AutoJoin, "provider=k8s") {
-			return rest
-		}
-	}
-	return reviews
 }
 
 func checkAccountToken(ctx context.Context, r *conformance.Case, start *nextstart.Start, account string) error {

@@ -263,12 +263,18 @@ func (s *Start) joinDestination(c Cluster, live *Running, join vaulthcl.RetryJoi
 	return u, to, err
 }
 
-// autoJoinDestination evaluates the Kubernetes provider, which connects to the IP addresses of the selected pods.
-func (s *Start) autoJoinDestination(join vaulthcl.RetryJoin) (*url.URL, destination, error) {
+// AutoJoinArguments returns the key=value pairs of auto_join. They may contain a credential.
+func AutoJoinArguments(join vaulthcl.RetryJoin) map[string]string {
 	arguments := map[string]string{}
 	for _, match := range autoJoinArgument.FindAllStringSubmatch(join.AutoJoin, -1) {
 		arguments[match[1]] = strings.Trim(match[2], `"`)
 	}
+	return arguments
+}
+
+// autoJoinDestination evaluates the Kubernetes provider, which connects to the IP addresses of the selected pods.
+func (s *Start) autoJoinDestination(join vaulthcl.RetryJoin) (*url.URL, destination, error) {
+	arguments := AutoJoinArguments(join)
 	selector, err := labels.ConvertSelectorToLabelsMap(arguments["label_selector"])
 	if arguments["provider"] != "k8s" || err != nil || !podspec.Literal(join.AutoJoin) || arguments["kubeconfig"] != "" || cmp.Or(arguments["namespace"], "default") != s.Namespace {
 		return nil, destination{}, fmt.Errorf("%w: only a label selector in Vault's namespace is evaluated", errUnknown)
