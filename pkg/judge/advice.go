@@ -41,7 +41,7 @@ func (u *unsealing) explain(l *lapse) {
 			"/v1/sys/health?standbyok=true&sealedcode=200&uninitcode=200, or remove it."
 		if l.finding.Cause == failsToStart.Cause {
 			fix = "Vault never responded before the restart. Give it more time with the failureThreshold of " +
-				"a startup probe, and read what it waited for with kubectl logs --previous."
+				"a startup probe, and read what it waited for in the log of the previous container."
 		}
 	case l.exits[timeline.OOMKill] > 0:
 		l.evidence = "it ran out of memory " + times(l.exits[timeline.OOMKill])
@@ -50,8 +50,8 @@ func (u *unsealing) explain(l *lapse) {
 	case l.exits[""] > 1 && l.finding.Cause == staysSealed.Cause:
 		l.evidence = "its container restarted " + times(l.exits[""])
 		problem = restartsTitle
-		fix = "Find the reason for the restarts, such as a liveness probe, with kubectl describe pod " +
-			l.pod + " and kubectl logs --previous, in Vault's namespace."
+		fix = "Find the reason for the restarts, such as a liveness probe, in the events of pod " +
+			l.pod + " and in the log of its previous container."
 	default:
 		return
 	}
@@ -258,3 +258,9 @@ func (r *replay) describeReadiness(service string) (string, report.Finding) {
 		r.leader(), service, podList(r.endpoints(service)))
 	return text, withFix(RoutingLost, ReadinessFix)
 }
+
+// ReplaceKeysFix is the end of a fix for disclosed keys or a disclosed root token.
+const ReplaceKeysFix = "To make the disclosed values useless, rotate the encryption key, rekey Vault two minutes " +
+	"later, and give the new keys to the unsealer. Keep the old keys, because earlier " +
+	"snapshots need them. Then revoke the root token with -mode=orphan, which keeps its child " +
+	"tokens but not its leases."

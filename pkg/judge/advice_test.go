@@ -47,7 +47,7 @@ func TestTheFixOfASealedPodFollowsItsRestarts(t *testing.T) {
 		"a liveness probe": {exitsWhileSealed(timeline.LivenessProbe), "its liveness probe restarted it 4 times",
 			"Make the liveness probe succeed on a sealed Vault"},
 		"OOM kills":            {exitsWhileSealed(timeline.OOMKill), "ran out of memory 4 times", "Raise the memory limit"},
-		"an unknown cause":     {exitsWhileSealed(""), "its container restarted 4 times", "kubectl describe pod a"},
+		"an unknown cause":     {exitsWhileSealed(""), "its container restarted 4 times", "the events of pod a"},
 		"a slow start":         {neverListens, "its startup probe restarted it once", "Give it more time"},
 		"a restart before all": {frozen, "pod a stayed sealed", ""},
 	} {

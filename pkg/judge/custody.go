@@ -27,12 +27,13 @@ var leakCauses = map[timeline.Medium]struct {
 	timeline.Objects: {
 		check: "ISO-11", current: cause{ID: "keys-stored-in-object"}, former: cause{ID: "keys-stored-during-faults"},
 		duringFaults: "A restart or a fault writes Vault's keys or a root token to a Kubernetes object",
-		fix:          "Change the script or the unsealer that writes them. Then rotate the encryption key, rekey Vault, and revoke the root token.",
+		fix:          "Change the script or the unsealer that writes them. " + ReplaceKeysFix,
 	},
 	timeline.Files: {
 		check: "ISO-11", current: cause{ID: "keys-stored-in-file"},
 		atRest: "Vault's keys or a root token are stored in a file in its pod",
-		fix:    "Move the keys out of the cluster and delete the file. Then rotate the encryption key, rekey Vault, and revoke the root token.",
+		fix: "Restarted pods stay sealed if an unsealer loses the file. Copy the keys out of the cluster before you " +
+			"delete it. " + ReplaceKeysFix,
 	},
 }
 

@@ -25,8 +25,8 @@ var (
 	staysSealed  = report.Finding{Cause: "stays-sealed", Formerly: report.OtherCause, Legacy: true}
 	failsToStart = report.Finding{Cause: "exits-before-unseal", Advice: &report.Advice{
 		Rank: 2, Problem: "A restarted Vault exits before it is unsealed",
-		Fix: "Read the error with kubectl logs --previous. With auto-unseal, check that a new pod can reach the key " +
-			"service, and that its credentials are valid at once.",
+		Fix: "Read the error in the log of the previous container. With auto-unseal, check that a new pod can reach " +
+			"the key service, and that its credentials are valid at once.",
 	}}
 	returnsEmpty = report.Finding{Cause: "returns-without-data", Advice: &report.Advice{
 		Rank: 2, Problem: "A restarted pod has no data, and does not rejoin",

@@ -32,7 +32,9 @@ var iso01 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "Vault shares its nodes with other workloads",
 		Impact:  "A workload that escapes its container can reach Vault's memory, and a noisy neighbor can starve Vault of resources.",
-		Fix:     "Reserve a node pool with a label and a taint, and schedule the Vault pods on it.",
+		Fix: "A restarted pod stays Pending if the pool has no node where its volume can be attached. Reserve a node " +
+			"pool with a label and a taint in each zone that has a Vault volume, and then schedule the Vault pods on " +
+			"it.",
 		Example: `nodeSelector: {dedicated: vault}
 tolerations:
   - {key: dedicated, operator: Equal, value: vault, effect: NoSchedule}

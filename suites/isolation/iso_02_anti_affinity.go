@@ -36,7 +36,8 @@ var iso02 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Two Vault pods can run on the same node",
 		Impact:  "Losing that node can cost the cluster its quorum.",
-		Fix:     "Use required pod anti-affinity so that each pod runs on a different node.",
+		Fix: "A restarted pod stays Pending unless there is a node for each Vault pod. Provide those nodes, and then " +
+			"use required pod anti-affinity.",
 		Example: `affinity:
   podAntiAffinity:
     requiredDuringSchedulingIgnoredDuringExecution:

@@ -29,7 +29,9 @@ var iso03 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Nothing keeps the pods spread across zones",
 		Impact:  "Losing one zone can cost the cluster its quorum.",
-		Fix:     "Add a topology spread constraint, and use volumes that are provisioned where their pod is scheduled. A pod cannot restart if its volume is in a zone that already has too many pods, so replace that volume first.",
+		Fix: "A restarted pod stays Pending if the nodes have no zone label, or if its volume is in a zone that " +
+			"already has too many pods. Replace such volumes first, one at a time, with volumes that are provisioned " +
+			"where their pod is scheduled. Then add a topology spread constraint.",
 		Example: `topologySpreadConstraints:
   - maxSkew: 1
     topologyKey: topology.kubernetes.io/zone

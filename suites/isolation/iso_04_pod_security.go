@@ -41,10 +41,12 @@ var iso04 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "Privileged pods are allowed in Vault's namespace",
 		Impact:  "Anyone who can create a pod there can access the node and Vault's memory.",
-		Fix:     "Make the Vault pods comply with the restricted Pod Security Standard, and restart them one at a time. Enforce the standard only after that, because a noncompliant pod is rejected at its next start.",
+		Fix: "Once the standard is enforced, a noncompliant pod is rejected at its next start, and without IPC_LOCK " +
+			"Vault needs disable_mlock = true. Make all pods in the namespace comply with the restricted Pod " +
+			"Security Standard, restart the Vault pods one at a time, and only then enforce it.",
 		Example: `securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}      # of the pod
 securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}    # of each container
-kubectl label namespace NAMESPACE pod-security.kubernetes.io/enforce=restricted
+kubectl --context CONTEXT label namespace NAMESPACE pod-security.kubernetes.io/enforce=restricted
 `,
 	},
 }

@@ -35,7 +35,9 @@ var iso05 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "Vault's ports are reachable from pods that do not need them",
 		Impact:  "Any pod in the cluster can attempt logins, submit unseal keys and connect to the Raft port.",
-		Fix:     "Allow clients to reach port 8200 and the Vault pods to reach 8201, and deny all other ingress. Label the namespaces of all clients and of the unsealer first, because everything else is blocked immediately.",
+		Fix: "The policy immediately blocks every client that it does not select, so first label the namespaces of " +
+			"all clients, the ingress controller, monitoring and the unsealer. Then allow those to reach port 8200 " +
+			"and the Vault pods to reach 8201, and deny all other ingress.",
 		Example: `kind: NetworkPolicy
 spec:
   podSelector: {matchLabels: {app.kubernetes.io/name: vault}}
@@ -52,7 +54,12 @@ spec:
 }
 
 var (
-	noPolicy    = conformance.Cause{ID: "no-network-policy", Legacy: true, Problem: "No NetworkPolicy selects the Vault pods", Fix: "Add NetworkPolicies that allow only the ingress and the egress that Vault needs: its clients, its peers on ports 8200 and 8201, DNS, the API server, the seal and the storage."}
+	noPolicy = conformance.Cause{
+		ID: "no-network-policy", Legacy: true, Problem: "No NetworkPolicy selects the Vault pods",
+		Fix: "A NetworkPolicy immediately blocks all traffic that it does not list. Add policies that allow Vault's " +
+			"clients and unsealer, its peers on ports 8200 and 8201, DNS, the API server, the seal, the storage, and " +
+			"the servers that its secrets engines, auth methods and audit devices use.",
+	}
 	openIngress = conformance.Cause{ID: "open-ingress", Legacy: true}
 )
 

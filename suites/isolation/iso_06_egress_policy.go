@@ -60,7 +60,10 @@ var iso06 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "The Vault pods can connect to destinations that they do not need",
 		Impact:  "An attacker who compromises a Vault pod can exfiltrate secrets.",
-		Fix:     "Allow egress only to the other Vault pods, DNS, the API server and the key store or KMS. The pods need both ports 8200 and 8201 between them, to join the cluster and for Raft.",
+		Fix: "Secrets engines, auth methods and audit devices fail as soon as the policy blocks their servers, so " +
+			"list those first. Then allow egress only to them, the other Vault pods, DNS, the API server, the " +
+			"storage and the key store or KMS. The pods need both ports 8200 and 8201 between them, to join the " +
+			"cluster and for Raft.",
 	},
 }
 

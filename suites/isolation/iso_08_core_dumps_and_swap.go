@@ -53,7 +53,9 @@ var iso08 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "Vault's memory can be written to disk",
 		Impact:  "Keys and secrets would be stored there in plaintext.",
-		Fix:     "Disable core dumps in Vault's start command or on its nodes (kernel.core_pattern=|/bin/false), disable swap for the node or the container, and set disable_mlock explicitly with Raft storage.",
+		Fix: "Without CAP_IPC_LOCK, Vault does not start with disable_mlock = false. Disable swap for the node or the " +
+			"container, and set disable_mlock = true with Raft storage. Disable core dumps by adding ulimit -c 0 to " +
+			"Vault's existing start command, or on its nodes (kernel.core_pattern=|/bin/false).",
 		Example: "command: [\"/bin/sh\", \"-c\", \"ulimit -c 0 && exec vault server -config=/vault/config\"]\n",
 	},
 }

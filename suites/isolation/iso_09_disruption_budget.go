@@ -44,9 +44,11 @@ var iso09 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Node maintenance can cost the cluster its quorum",
 		Impact:  "Two concurrent drains cause an outage, or a sealed pod blocks every drain.",
-		Fix:     "Cover the pods with one PodDisruptionBudget that preserves a majority and allows unhealthy pods to be evicted.",
+		Fix: "A second PodDisruptionBudget for the same pods blocks every eviction, so change or replace an existing " +
+			"one. It must preserve a majority, and allow unhealthy pods to be evicted.",
 		Example: `kind: PodDisruptionBudget
 spec:
+  selector: {matchLabels: {app.kubernetes.io/name: vault, component: server}}
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
 `,

@@ -38,7 +38,8 @@ var iso10 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "The sidecar can inspect the Vault process",
 		Impact:  "A vulnerability in one container exposes the memory of the other.",
-		Fix:     "Do not share the process namespace, and drop all capabilities from the sidecar.",
+		Fix: "A sidecar can then no longer send signals to Vault, such as SIGHUP for a renewed certificate. Do not " +
+			"share the process namespace, and drop all capabilities from the sidecar.",
 		Example: "shareProcessNamespace: false\n",
 	},
 }

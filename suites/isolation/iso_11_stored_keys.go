@@ -41,10 +41,15 @@ var iso11 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's keys or a root token are stored in the cluster",
 		Impact:  "Anyone who can read the object, an etcd backup or, for a Secret, create a pod in its namespace can take control of Vault.",
-		Fix:     "Move the keys out of the cluster and delete them from the object and from its old ControllerRevisions or ReplicaSets. Then rotate the encryption key, rekey Vault two minutes later, and revoke the root token, because backups of the cluster keep the old values.",
+		Fix: "Restarted pods stay sealed if an unsealer loses the keys or does not get the new ones, and revoking the " +
+			"root token revokes the leases that it created. Copy the keys out of the cluster and keep them, because " +
+			"earlier snapshots need them. Delete them from the object and from its old ControllerRevisions or " +
+			"ReplicaSets. Backups of the cluster keep the old values, so then rotate the encryption key, rekey Vault " +
+			"two minutes later, and revoke the root token with -mode=orphan, which keeps its child tokens.",
 		Example: `vault operator rotate && sleep 130                          # until Vault has deleted the upgrade key
 vault operator rekey -init -key-shares=5 -key-threshold=3   # with auto-unseal, add -target=recovery
-vault token revoke -self                                    # with the root token
+# Each key holder then runs vault operator rekey. Give the new keys to the unsealer.
+vault token revoke -mode=orphan ROOT_TOKEN                  # once administrators can log in another way
 `,
 	},
 }
@@ -265,7 +270,7 @@ func (o keyOwner) caveat(holder *keyHolder, hit storedkeys.Hit, used bool) strin
 	case holder.forRuns:
 		return "vaultproof's own runs use it; give them a token that is not a root token, and no keys"
 	case !byValue && hit.Kind == leak.RootToken:
-		return "the token was not looked up, so it may be revoked or belong to another Vault; revoke it, and remove it from the object"
+		return "the token was not looked up, so it may be revoked or belong to another Vault; revoke it with -mode=orphan, and remove it from the object"
 	case !byValue && holder.namespace != o.namespace && (holder.namespace != o.unsealerNamespace || holder.kind == secretKind):
 		return "it may belong to another Vault, because it is outside namespace " + o.namespace
 	case !byValue && o.otherServer != "":

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
 )
@@ -15,7 +16,8 @@ import (
 var keysInLog = conformance.Cause{
 	ID: "keys-printed-to-log", Risk: conformance.RiskData,
 	Problem: "A workload prints Vault's keys and root token to its log",
-	Fix:     "Send the output of vault operator init only to a key store, or encrypt it with -recovery-pgp-keys or -pgp-keys and -root-token-pgp-key. If the workload has run, rotate the encryption key, rekey Vault two minutes later, and revoke the root token.",
+	Fix: "Send the output of vault operator init only to a key store, or encrypt it with -recovery-pgp-keys or " +
+		"-pgp-keys and -root-token-pgp-key. If the workload has run, it has disclosed them. " + judge.ReplaceKeysFix,
 }
 
 var keysOnVolume = conformance.Cause{

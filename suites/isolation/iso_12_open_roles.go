@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"path"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	. "github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -40,9 +42,12 @@ var iso12 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Any client can log in with permissions equivalent to root",
 		Impact:  "Any workload that can reach Vault can read every secret and change every policy.",
-		Fix:     "Bind the role to specific identities, or remove the policy from it. Then revoke the tokens that the auth method issued, and review the audit log.",
-		Example: `vault write auth/kubernetes/role/ROLE bound_service_account_names=ACCOUNT bound_service_account_namespaces=NAMESPACE
-vault token revoke -mode=path auth/kubernetes/login
+		Fix: "Clients that the new binding omits can no longer log in, and revoking the tokens of the auth method " +
+			"revokes those of all its roles, with their leases. Bind the role to specific identities, or remove the " +
+			"policy from it. Review the audit log. If an unknown client may have logged in, revoke the tokens, and " +
+			"restart the clients that do not log in again by themselves.",
+		Example: `vault write auth/MOUNT/role/ROLE bound_service_account_names=ACCOUNT bound_service_account_namespaces=NAMESPACE
+vault token revoke -mode=path auth/MOUNT/login
 `,
 	},
 }
@@ -115,6 +120,8 @@ type accessSettings struct {
 	// mounts are the secrets engines. They are read only if a role is open, and mountsErr is why they could not be.
 	mounts    map[string]*api.MountOutput
 	mountsErr error
+	// tokens counts the tokens of each auth method with an open role, by its path. It lacks those that could not be listed.
+	tokens map[string]int
 
 	roles    int
 	failed   []error // requests
@@ -158,8 +165,29 @@ func readAccessSettings(ctx context.Context, c *api.Client, random *rand.Rand) a
 	if len(s.open) > 0 {
 		s.mounts, s.mountsErr = c.Sys().ListMountsWithContext(ctx)
 	}
+	s.countTokens(ctx, c)
 	return s
 }
+
+// countTokens ignores a failed request, because only the advice depends on the count.
+func (s *accessSettings) countTokens(ctx context.Context, c *api.Client) {
+	s.tokens = map[string]int{}
+	mounts := sets.New[string]()
+	for _, role := range s.open {
+		if role.anyone {
+			mounts.Insert(role.mount())
+		}
+	}
+	for _, mount := range sets.List(mounts) {
+		leases, err := walk.Keys(ctx, c, "sys/leases/lookup/"+mount+"/login/")
+		if err == nil {
+			s.tokens[mount] = len(leases)
+		}
+	}
+}
+
+// mount returns the path of the role's auth method, such as auth/kubernetes.
+func (r openRole) mount() string { return path.Dir(path.Dir(r.path)) }
 
 func (s *accessSettings) readPolicies(ctx context.Context, c *api.Client, random *rand.Rand) {
 	const prefix = "sys/policies/acl/"
@@ -240,7 +268,13 @@ func (s accessSettings) evaluate(prefix string) (result assess.Result) {
 			result.Warn("%s, and these of its policies could not be read: %s; verify that they grant only what any such "+
 				"client may have", subject, enumerate(unknown))
 		case power != "":
-			result.FailIf(openRootRole.Of(prefix+role.path), role.anyone && proven, "%s, and its %s", subject, power)
+			cause := openRootRole.Of(prefix + role.path)
+			if count, known := s.tokens[role.mount()]; known {
+				cause.Fix = fmt.Sprintf("This can revoke %d %s of %s/. %s",
+					count, english.Plural(count, "token", "tokens"), role.mount(), iso12.Remediation.Fix)
+				cause.Example = iso12.Remediation.Example
+			}
+			result.FailIf(cause, role.anyone && proven, "%s, and its %s", subject, power)
 		}
 	}
 	return result

@@ -39,9 +39,10 @@ var ops01 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "An audit device failure is not handled safely",
 		Impact:  "If its only audit device fails, Vault stops serving requests, or serves them without logging them.",
-		Fix:     "Enable two audit devices of different types, and alert on audit failures.",
-		Example: `vault audit enable -path=file file file_path=/vault/audit/audit.log
-vault audit enable -path=stdout file file_path=stdout
+		Fix: "Enable two audit devices with different destinations, and alert on audit failures. Give the file its " +
+			"own volume in every pod, and rotate it.",
+		Example: `vault audit enable -path=stdout file file_path=stdout
+vault audit enable -path=file file file_path=/vault/audit/audit.log
 `,
 	},
 	Injections: conformance.Injections{Fixed: 1},

@@ -35,7 +35,8 @@ var ops02 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "The audit log is missing or exposes secrets",
 		Impact:  "Without an audit log, you cannot determine who accessed which secrets after an incident. A log with plaintext values exposes secrets to anyone who can read it.",
-		Fix:     "Enable an audit device with log_raw disabled. Enable a second device with a different destination as well, because Vault refuses all requests when it cannot write to any device.",
+		Fix: "Vault refuses all requests when it cannot write to any audit device, so enable two with different " +
+			"destinations and without log_raw. Only then disable a device that has log_raw.",
 		Example: `vault audit enable -path=stdout file file_path=stdout
 vault audit enable -path=file file file_path=/vault/audit/audit.log    # use a dedicated volume: server.auditStorage in HashiCorp's chart
 `,

@@ -33,8 +33,9 @@ var ops03 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Access to the unseal keys cannot be accounted for",
 		Impact:  "An unauthorized party may have the unseal keys.",
-		Fix:     "Compare the reported reads with known operator activity. If a read remains unexplained, rotate the keys.",
-		Example: "kubectl exec -n vault service/vault-active -c bootstrap -- /usr/local/bin/bootstrap rotate\n",
+		Fix: "A rotation replaces the unseal keys and the stack's tokens, so copies of them stop working. Compare the " +
+			"reported reads with known operator activity. If a read remains unexplained, rotate the keys.",
+		Example: "kubectl --context CONTEXT exec -n NAMESPACE service/vault-active -c bootstrap -- /usr/local/bin/bootstrap rotate\n",
 	},
 }
 

@@ -24,8 +24,10 @@ var ops09 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "A rollout is incomplete",
 		Impact:  "The next pod that restarts changes version unexpectedly.",
-		Fix:     "Finish the rollout, standbys first. With the OnDelete update strategy, you must delete each pod yourself.",
-		Example: "kubectl delete pod -n NAMESPACE POD\n",
+		Fix: "A deleted pod returns sealed, and only a snapshot undoes an upgrade. Take a snapshot, and finish the " +
+			"rollout. With the OnDelete update strategy, delete one pod at a time, the active pod last, and wait " +
+			"until each is unsealed.",
+		Example: "kubectl --context CONTEXT delete pod -n NAMESPACE POD\n",
 	},
 }
 

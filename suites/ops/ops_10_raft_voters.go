@@ -30,7 +30,9 @@ var ops10 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "The Raft cluster has dead servers or an even number of voters",
 		Impact:  "The cluster tolerates one pod failure fewer than expected before it loses quorum.",
-		Fix:     "Remove servers whose pods no longer exist, and run three or five replicas.",
+		Fix: "Removing a peer that still runs takes it out of the cluster, and a pod that you scale away still counts " +
+			"toward quorum until you remove its peer. Remove only the servers whose pods no longer exist, and run " +
+			"three or five replicas.",
 		Example: `vault operator raft list-peers
 vault operator raft remove-peer NODE
 `,

@@ -36,7 +36,10 @@ var ops11 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Vault pods advertise addresses that do not work",
 		Impact:  "Standbys cannot forward requests, and new pods cannot join the cluster.",
-		Fix:     "Set VAULT_API_ADDR and VAULT_CLUSTER_ADDR to the pod's DNS name in the headless Service.",
+		Fix: "Raft keeps the cluster address with which a pod joined, and clients reject an API address that the " +
+			"certificate lacks. Set VAULT_API_ADDR and VAULT_CLUSTER_ADDR to the pod's DNS name in the headless " +
+			"Service, and add that name to the certificate. If the stored address no longer reaches a pod, remove " +
+			"its peer and join it again, one pod at a time.",
 		Example: `env:
   - {name: VAULT_API_ADDR, value: "https://$(VAULT_K8S_POD_NAME).vault-internal:8200"}
   - {name: VAULT_CLUSTER_ADDR, value: "https://$(VAULT_K8S_POD_NAME).vault-internal:8201"}

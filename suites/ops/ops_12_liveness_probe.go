@@ -41,6 +41,7 @@ var ops12 = conformance.Check{
 		Fix:     "Remove the liveness probe, or configure it to succeed on sealed and standby pods.",
 		Example: `livenessProbe:
   httpGet: {scheme: HTTPS, port: 8200, path: "/v1/sys/health?standbyok=true&perfstandbyok=true&drsecondarycode=200&sealedcode=200&uninitcode=200&removedcode=200&haunhealthycode=200"}
+  initialDelaySeconds: 300   # a large Raft database takes minutes to open
 `,
 	},
 }

@@ -42,8 +42,10 @@ var ops13 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Leases and tokens are accumulating",
 		Impact:  "After a failover, the new active pod loads every lease in the background, which slows requests and can exhaust its memory.",
-		Fix:     "Find the role whose clients log in repeatedly, and give its tokens a short TTL.",
-		Example: "vault write auth/kubernetes/role/ROLE token_ttl=1h token_max_ttl=24h\n",
+		Fix: "A client that neither renews its token nor logs in again fails when the shorter TTL ends, and its " +
+			"leases end with the token. Find the role whose clients log in repeatedly, and give its tokens a short " +
+			"TTL. Existing tokens keep their TTL, so the count falls only as they expire.",
+		Example: "vault write auth/MOUNT/role/ROLE token_ttl=1h\n",
 	},
 }
 

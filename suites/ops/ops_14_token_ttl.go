@@ -38,7 +38,8 @@ var ops14 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "Auth roles issue long-lived tokens",
 		Impact:  "A stolen token stays valid for weeks, and every login adds another long-lived token.",
-		Fix:     "Reduce token_ttl for these roles. Applications log in again when their token expires.",
+		Fix: "A client that neither renews its token nor logs in again fails when the shorter TTL ends, and its " +
+			"leases end with the token. Check the clients of these roles, and then reduce token_ttl.",
 	},
 }
 

@@ -34,7 +34,9 @@ var ops19 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "A restarted pod is not unsealed automatically",
 		Impact:  "Pods that restart stay sealed until an operator acts.",
-		Fix:     "Use auto-unseal or run an unsealer. If you already do, restore its keys, its access to them, or the missing Secret or ConfigMap.",
+		Fix: "An initialized Vault does not unseal with a new seal stanza until you migrate its seal. Use auto-unseal " +
+			"or run an unsealer. If you already do, restore its keys, its access to them, or the missing Secret or " +
+			"ConfigMap.",
 	},
 }
 

@@ -73,7 +73,7 @@ func describeUnsealing(r *conformance.Case, unsealer string) {
 	case r.UnsealsItself() && r.Traits.Unsealing == target.UnsealManual:
 		r.PassesAs("unsealing is manual: pods are unsealed by this run (--unseal)")
 		cause := manualUnseal
-		cause.Problem, cause.Fix = "A restarted pod stays sealed until an operator enters the keys", "Use auto-unseal or run an unsealer."
+		cause.Problem, cause.Fix = "A restarted pod stays sealed until an operator enters the keys", manualUnseal.Fix
 		r.WarnOf(cause, "outside this run, a restarted pod stays sealed until an operator enters the unseal keys")
 	case r.UnsealsItself():
 		r.PassesAs("no unsealer is tested: pods are unsealed by this run (--unseal)")

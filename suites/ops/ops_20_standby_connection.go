@@ -21,7 +21,8 @@ var ops20 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "A standby is disconnected from the active pod",
 		Impact:  "Requests sent to the standby fail, and it cannot take over.",
-		Fix:     "Restart the standby. If it was removed from the Raft cluster, restart it with an empty volume.",
+		Fix: "A restart can cost the cluster its quorum while another pod is down, so check the others first. Then " +
+			"restart the standby. If it was removed from the Raft cluster, restart it with an empty volume.",
 	},
 }
 

@@ -25,7 +25,9 @@ var ops21 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's data is not on a persistent volume",
 		Impact:  "All data is lost when the only pod restarts, or when a majority of the pods restart at the same time.",
-		Fix:     "Store the data on a PVC from the StatefulSet's volumeClaimTemplates.",
+		Fix: "Changing the volume restarts the pods, which deletes the data that they have now. Take a snapshot or " +
+			"copy the data first. Then store the data on a PVC from the StatefulSet's volumeClaimTemplates, and with " +
+			"Raft, replace one pod at a time.",
 	},
 }
 

@@ -22,7 +22,10 @@ var ops23 = conformance.Check{
 		Problem: "A restarted pod would lack a file or an object that it needs",
 		Impact:  "Vault is running with what it loaded earlier. A pod that restarts fails to start, or its clients reject it.",
 		Fix:     "Restore or correct the reported object before any pod restarts. Replace a certificate and its key together.",
-		Example: "kubectl create secret tls -n NAMESPACE NAME --cert=tls.crt --key=tls.key --dry-run=client -o yaml | kubectl apply -f -\n",
+		Example: `# Unlike a new Secret, a patch keeps the other entries, such as ca.crt.
+kubectl --context CONTEXT create secret generic NAME --from-file=tls.crt --from-file=tls.key --dry-run=client -o yaml |
+  kubectl --context CONTEXT patch secret -n NAMESPACE NAME --patch-file=/dev/stdin
+`,
 	},
 }
 

@@ -25,7 +25,7 @@ var ops24 = conformance.Check{
 		Problem: "Vault has not loaded its renewed certificate",
 		Impact:  "All clients fail when the old certificate expires, although the Secret has a valid one.",
 		Fix:     "Send SIGHUP to Vault in each pod, which reloads the certificate without a restart. For the next renewal, set tls_reload_interval in the listener (Vault 2.2 and later), or automate the signal with a sidecar.",
-		Example: "kubectl exec -n NAMESPACE POD -c vault -- sh -c 'kill -HUP $(pidof vault)'\n",
+		Example: "kubectl --context CONTEXT exec -n NAMESPACE POD -c vault -- sh -c 'kill -HUP $(pidof vault)'\n",
 	},
 }
 

@@ -34,7 +34,10 @@ var ops29 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Pods do not get the Vault agent that they request",
 		Impact:  "Depending on the webhook's failurePolicy, new pods start without their secrets or are not created.",
-		Fix:     "Restore the injector, and then recreate the pods that have no agent. Run two replicas with failurePolicy Fail, so that no pod starts without its agent, and exclude the pods of the injector and of Vault from the webhook.",
+		Fix: "With failurePolicy Fail, no pod that the webhook selects can be created while the injector is down, " +
+			"even one without an agent. Restore the injector, and then recreate the pods that have no agent. So that " +
+			"no pod starts without its agent, run two replicas on two nodes with failurePolicy Fail, and exclude the " +
+			"pods of the injector and of Vault from the webhook.",
 		Example: `injector:
   replicas: 2
   webhook:

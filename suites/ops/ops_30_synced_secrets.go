@@ -33,7 +33,7 @@ var ops30 = conformance.Check{
 		Problem: "Secrets are no longer synced from Vault",
 		Impact:  "Workloads keep their old values, and fail when those are rotated or expire.",
 		Fix:     "Find the reason in the events of the reported objects and in the operator's log. Check that the operator runs, and that its role, its policy and the secret's path exist in Vault.",
-		Example: "kubectl describe externalsecret NAME --namespace NAMESPACE\n",
+		Example: "kubectl --context CONTEXT describe externalsecret NAME --namespace NAMESPACE\n",
 	},
 }
 

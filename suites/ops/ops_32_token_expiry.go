@@ -32,8 +32,13 @@ var ops32 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "A token that is in use has expired or is about to",
 		Impact:  "Its consumer loses access to Vault, while Vault itself stays healthy.",
-		Fix:     "Replace it. Where possible, let the consumer log in with the Kubernetes auth method, or give it a periodic token that it renews.",
-		Example: "vault token create -orphan -period=24h -policy=POLICY -display-name=CONSUMER\n",
+		Fix: "A periodic token expires after one period unless its consumer renews it, and the leases of the old " +
+			"token end with that token. Where possible, let the consumer log in with the Kubernetes auth method. " +
+			"Otherwise give it a new token, and then revoke the old one with -mode=orphan, which keeps its child " +
+			"tokens.",
+		Example: `vault token create -orphan -period=24h -policy=POLICY -display-name=CONSUMER
+vault token revoke -mode=orphan OLD_TOKEN   # once the consumer uses the new token, and has new leases
+`,
 	},
 }
 

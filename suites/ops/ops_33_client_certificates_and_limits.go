@@ -30,7 +30,8 @@ var ops33 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "A certificate that clients depend on is about to expire, or a quota is exhausted",
 		Impact:  "Clients cannot connect, log in or get certificates, while Vault itself stays healthy.",
-		Fix:     "Replace the certificate or raise the quota that the report names, and automate the renewal.",
+		Fix: "Clients reject certificates from a new CA until they trust it, so distribute a new CA first. Replace " +
+			"the certificate or raise the quota that the report names, and automate the renewal.",
 	},
 }
 

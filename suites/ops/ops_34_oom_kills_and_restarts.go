@@ -46,7 +46,7 @@ var ops34 = conformance.Check{
 		Problem: "A container of a Vault pod was OOM-killed or keeps crashing",
 		Impact:  "Each restart seals the pod and can cause a failover. The next active pod gets the same load, and can fail in the same way.",
 		Fix:     "After an OOM kill, raise the memory limit and check the number of leases. After a crash, read the log of the previous container.",
-		Example: "kubectl logs --previous -n NAMESPACE POD -c CONTAINER\n",
+		Example: "kubectl --context CONTEXT logs --previous -n NAMESPACE POD -c CONTAINER\n",
 	},
 }
 
@@ -113,7 +113,7 @@ func containerExits(pod *corev1.Pod, status corev1.ContainerStatus, now time.Tim
 		result.FailIf(oomKilled.Of(status.Name), recent, "%s was OOM-killed (OOMKilled) %s, and %s", subject, history, limit)
 	case !recent:
 	case !stopped && down && status.RestartCount >= repeatedRestarts:
-		result.Fail(crashLoop.Of(status.Name), "%s is in a crash loop: it exited with code %d %s; see kubectl logs --previous -n %s %s -c %s", subject, exit.ExitCode, history, pod.Namespace, pod.Name, status.Name)
+		result.Fail(crashLoop.Of(status.Name), "%s is in a crash loop: it exited with code %d %s; see kubectl --context CONTEXT logs --previous -n %s %s -c %s", subject, exit.ExitCode, history, pod.Namespace, pod.Name, status.Name)
 	case kube.OOMKilled(exit): // containerd reports this if any process was killed, such as one from kubectl exec
 		result.WarnOf(conformance.Cause{Fix: "Raise the memory limit, or run commands outside Vault's pods."},
 			"a child process in %s was OOM-killed, and %s; the container exited later with code %d %s", subject, limit, exit.ExitCode, history)
@@ -121,7 +121,7 @@ func containerExits(pod *corev1.Pod, status corev1.ContainerStatus, now time.Tim
 		result.Warn("%s was last stopped with exit code %d %s: unless node restarts or injected faults explain that, check its liveness probe and the pod's events", subject, exit.ExitCode, history)
 	case stopped, atStartup && ended.Sub(pod.CreationTimestamp.Time) < dependencyWait:
 	case !atStartup || status.RestartCount >= repeatedRestarts:
-		result.Warn("%s crashed with exit code %d %s: see kubectl logs --previous -n %s %s -c %s", subject, exit.ExitCode, history, pod.Namespace, pod.Name, status.Name)
+		result.Warn("%s crashed with exit code %d %s: see kubectl --context CONTEXT logs --previous -n %s %s -c %s", subject, exit.ExitCode, history, pod.Namespace, pod.Name, status.Name)
 	}
 	return result
 }

@@ -33,8 +33,11 @@ var ops35 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Vault could not revoke expired leases",
 		Impact:  "Their credentials may still be valid in the database or cloud account, and the leases accumulate in Vault's storage.",
-		Fix:     "Read the errors, fix the connection of the secrets engine, and revoke the leases again. Use -force only after you have removed the credentials yourself.",
-		Example: "vault read sys/leases type=irrevocable\nvault lease revoke -prefix MOUNT\n",
+		Fix: "Read the errors, fix the connection of the secrets engine, and revoke each reported lease by its ID. Do " +
+			"not revoke by prefix, which also revokes the valid credentials of that mount.",
+		Example: `vault read -format=json sys/leases type=irrevocable
+vault lease revoke -sync LEASE_ID
+`,
 	},
 }
 
@@ -139,7 +142,7 @@ func evaluateIrrevocableLeases(counts map[string]int64) (result assess.Result) {
 		mounts = append(mounts[:named], fmt.Sprintf("others at %d more mounts", len(mounts)-named))
 	}
 	if total > 0 {
-		result.FailAll(causes, "Vault has %d irrevocable leases (%s), whose credentials may still be valid; vault read sys/leases type=irrevocable shows why their revocation failed", total, strings.Join(mounts, ", "))
+		result.FailAll(causes, "Vault has %d irrevocable leases (%s), whose credentials may still be valid; `vault read sys/leases type=irrevocable` shows why their revocation failed", total, strings.Join(mounts, ", "))
 	}
 	return result
 }

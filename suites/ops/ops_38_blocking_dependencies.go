@@ -46,7 +46,9 @@ var (
 	onlyRemoteAuditDevice = conformance.Cause{ID: "only-audit-device-is-remote"}
 	sealedByItself        = conformance.Cause{
 		ID: "transit-seal-is-this-vault", Blocks: conformance.BlocksRestarts,
-		Problem: "Vault needs itself to unseal", Fix: "Point the transit seal to another Vault.",
+		Problem: "Vault needs itself to unseal",
+		Fix: "Another Vault's key cannot decrypt this Vault's data, so do not only change the address. Take a " +
+			"snapshot, and migrate the seal to another Vault while the active pod still runs.",
 	}
 )
 

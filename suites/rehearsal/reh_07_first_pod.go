@@ -24,7 +24,8 @@ const unsealedWithin = 15 * time.Second
 var (
 	applyReplacesKeys = conformance.Cause{
 		ID: "apply-replaces-keys", Problem: "Applying the manifests deletes the stored keys",
-		Fix: "Remove the placeholder values from the manifests, or the entire Secret.",
+		Fix: "A deployment tool may delete the keys together with the placeholder, so first copy them out of the " +
+			"cluster. Then remove the placeholder values from the manifests, or the entire Secret.",
 	}
 	initializedAgain = conformance.Cause{
 		ID: "initialized-again", Problem: "A pod with an empty volume starts a second Vault",

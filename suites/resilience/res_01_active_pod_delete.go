@@ -41,7 +41,7 @@ var res01 = conformance.Check{
 		Impact:  "Every rollout and every node drain causes an outage.",
 		Fix: "Make sure that Vault receives SIGTERM immediately, " +
 			"so that it transfers leadership, and set raft's performance_multiplier to 1.",
-		Example: "storage \"raft\" { performance_multiplier = 1 }\n",
+		Example: "storage \"raft\" { performance_multiplier = 1 }   # in the existing stanza\n",
 	},
 	Injections: conformance.Injections{UntilTakeover: true},
 }

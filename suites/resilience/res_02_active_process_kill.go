@@ -36,7 +36,7 @@ var res02 = conformance.Check{
 		Problem: "Failover takes too long when Vault is killed",
 		Impact:  "Every crash causes a longer outage than necessary.",
 		Fix:     "Set raft's performance_multiplier to 1, the value recommended for production.",
-		Example: "storage \"raft\" { performance_multiplier = 1 }\n",
+		Example: "storage \"raft\" { performance_multiplier = 1 }   # in the existing stanza\n",
 	},
 	Injections: conformance.Injections{UntilTakeover: true},
 }

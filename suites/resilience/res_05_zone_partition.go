@@ -53,7 +53,7 @@ var res05 = conformance.Check{
 		Problem: "A partitioned zone blocks clients or accepts writes",
 		Impact:  "Acknowledged writes can be lost, or one zone can make Vault unavailable in all zones.",
 		Fix:     "Run one pod in each of three zones, and set raft's performance_multiplier to 1.",
-		Example: "storage \"raft\" { performance_multiplier = 1 }\n",
+		Example: "storage \"raft\" { performance_multiplier = 1 }   # in the existing stanza\n",
 	},
 	Injections: conformance.Injections{UntilTakeover: true},
 }

@@ -93,7 +93,8 @@ func startsInOrder(set *appsv1.StatefulSet) string {
 		return ""
 	}
 	return fmt.Sprintf("; StatefulSet %s starts each pod only after the previous one is unsealed and Ready "+
-		"(podManagementPolicy OrderedReady): recreate it with podManagementPolicy Parallel to restore quorum sooner", set.Name)
+		"(podManagementPolicy OrderedReady): to restore quorum sooner, delete it with --cascade=orphan, which keeps the pods, "+
+		"and create it again with podManagementPolicy Parallel", set.Name)
 }
 
 // cluster identifies a Vault cluster by the ID that each pod reports and the number of versions of each unseal key.

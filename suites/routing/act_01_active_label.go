@@ -36,8 +36,10 @@ var act01 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "The active label is not on exactly the active pod",
 		Impact:  "Clients are routed to a pod that cannot serve them, or to no pod at all.",
-		Fix: "Enable Kubernetes service registration so that Vault labels its own pods, and find out why the label is wrong now. " +
-			"A pod that lost leadership keeps its old label until it can reach the API server.",
+		Fix: "With service registration, Vault does not start without VAULT_K8S_POD_NAME, VAULT_K8S_NAMESPACE and a " +
+			"service account token. Provide them and a Role that allows get and patch on the pods, and enable it so " +
+			"that Vault labels its own pods. If it is enabled, find out why the label is wrong now: a pod that lost " +
+			"leadership keeps its old label until it can reach the API server.",
 		Example: "service_registration \"kubernetes\" {}\n",
 	},
 }

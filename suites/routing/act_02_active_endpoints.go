@@ -41,7 +41,8 @@ var act02 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "The Service does not route to the active pod alone",
 		Impact:  "Some requests go to pods that are sealed, no longer exist or only forward them.",
-		Fix:     "Add the active label to the Service's selector.",
+		Fix: "The Service has no endpoint while no pod has the active label, so first check that the active pod has " +
+			"it. Then add the label to the Service's selector.",
 		Example: `selector:
   vault-active: "true"
 `,

@@ -41,7 +41,8 @@ var ten01 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Kubernetes auth accepts the wrong workload or rejects the right one",
 		Impact:  "One tenant can read another tenant's secrets, or an application fails to start.",
-		Fix:     "Bind each role to one service account, one namespace and one audience.",
+		Fix: "Workloads with another account or audience can then no longer log in. Bind each role to one service " +
+			"account, one namespace and one audience.",
 	},
 }
 

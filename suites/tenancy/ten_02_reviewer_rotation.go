@@ -54,7 +54,8 @@ var ten02 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Logins fail while the reviewer token or the CA is rotated",
 		Impact:  "Every rotation is an outage for tenants.",
-		Fix:     "Configure Vault to use the client's own token for TokenReview, and add the new CA before you remove the old one.",
+		Fix: "Clients that are not bound to system:auth-delegator can then no longer log in. Configure Vault to use " +
+			"the client's own token for TokenReview, and add the new CA before you remove the old one.",
 	},
 }
 

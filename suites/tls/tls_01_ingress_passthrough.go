@@ -25,8 +25,10 @@ var tls01 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "TLS is terminated before it reaches Vault",
 		Impact:  "Anyone with access to the proxy can read every token and secret.",
-		Fix:     "Configure the ingress to pass TLS through to the Vault pods.",
-		Example: "nginx.ingress.kubernetes.io/ssl-passthrough: \"true\"\n",
+		Fix: "Clients then see Vault's own certificate, and reject it unless they trust its CA and it covers the " +
+			"public host. The ingress can also no longer apply HTTP rules, such as authentication. Prepare both, and " +
+			"then configure the ingress to pass TLS through to the Vault pods.",
+		Example: "nginx.ingress.kubernetes.io/ssl-passthrough: \"true\"   # the controller needs --enable-ssl-passthrough\n",
 	},
 }
 

@@ -33,7 +33,9 @@ var tls02 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "The ingress holds a private key for Vault's hostname",
 		Impact:  "Anyone who obtains the key can impersonate Vault.",
-		Fix:     "Remove the Secret from the Ingress or Gateway, and mount the certificate and key only in the Vault pods.",
+		Fix: "Clients get the controller's default certificate if the ingress still terminates TLS, so first pass TLS " +
+			"through (TLS-01). Then remove the Secret from the Ingress or Gateway, and mount the certificate and key " +
+			"only in the Vault pods.",
 	},
 }
 

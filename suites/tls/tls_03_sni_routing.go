@@ -28,7 +28,8 @@ var tls03 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "Vault is exposed to clients that do not know its hostname",
 		Impact:  "Anyone who scans the ingress address can discover Vault.",
-		Fix:     "Route to Vault by server name (SNI) only, and use a different default backend.",
+		Fix: "Clients that connect by IP address or by another name then no longer reach Vault. Route to Vault by " +
+			"server name (SNI) only, and use a different default backend.",
 	},
 }
 

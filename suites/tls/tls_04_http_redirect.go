@@ -37,7 +37,8 @@ var tls04 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Plain HTTP is forwarded to Vault or is not redirected",
 		Impact:  "A client configured with an http:// address sends its token in plaintext.",
-		Fix:     "Redirect plain HTTP to HTTPS at the ingress, and never forward it to Vault.",
+		Fix: "Clients with an http:// address can then fail, so switch them to https:// first. Redirect plain HTTP to " +
+			"HTTPS at the ingress, and never forward it to Vault.",
 	},
 }
 

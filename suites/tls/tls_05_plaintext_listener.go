@@ -33,7 +33,9 @@ var tls05 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Vault serves plain HTTP",
 		Impact:  "Tokens and secrets cross the network unencrypted.",
-		Fix:     "Configure a TLS certificate for every listener, and remove tls_disable. Switch probes, retry_join and clients to HTTPS at the same time (global.tlsDisable=false in the Helm chart).",
+		Fix: "Everything that connects with http:// then fails, so switch probes, retry_join, the unsealer and " +
+			"clients to HTTPS at the same time (global.tlsDisable=false in the Helm chart). Configure a TLS " +
+			"certificate for every listener, and remove tls_disable.",
 		Example: `listener "tcp" {
   address       = "[::]:8200"
   tls_cert_file = "/vault/tls/tls.crt"

@@ -27,7 +27,8 @@ var tls06 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "Vault accepts outdated TLS versions or weak ciphers",
 		Impact:  "An attacker who records the traffic may be able to decrypt it later.",
-		Fix:     "Leave tls_min_version and tls_cipher_suites at Vault's defaults.",
+		Fix: "Clients that support only the old versions or ciphers can then no longer connect. Leave tls_min_version " +
+			"and tls_cipher_suites at Vault's defaults.",
 	},
 }
 

@@ -35,7 +35,9 @@ var tls08 = conformance.Check{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "A probe or container does not verify Vault's certificate",
 		Impact:  "A pod that serves the wrong certificate receives traffic.",
-		Fix:     "Remove the setting that disables verification. If the chart sets the readiness probe, add a container whose probe runs `vault status` with VAULT_CACERT.",
+		Fix: "A restarted pod never becomes Ready if its certificate does not cover the address that the probe uses, " +
+			"so check that first. Then remove the setting that disables verification. If the chart sets the " +
+			"readiness probe, add a container whose probe runs `vault status` with VAULT_CACERT.",
 		Example: "command: [\"/bin/sh\", \"-ec\", \"VAULT_CACERT=/vault/tls/ca.crt vault status\"]\n",
 	},
 }

@@ -37,7 +37,7 @@ var tls12 = conformance.Check{
 		Problem: "HSTS is not enabled, or the ingress controller is unmaintained",
 		Impact:  "A browser can be downgraded to plain HTTP, and an unmaintained controller receives no security fixes.",
 		Fix:     "Send the Strict-Transport-Security header, and run a maintained ingress controller.",
-		Example: `listener "tcp" {
+		Example: `listener "tcp" {   # the existing listener
   custom_response_headers {
     "default" = { "Strict-Transport-Security" = ["max-age=31536000"] }
   }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -60,10 +61,11 @@ func (b *builder) failDisclosedKeys(set *manifest.Set, r *runner.StaticResult) e
 			continue
 		case len(hits) > 0 && (o.GetKind() != "Secret" || o.GetUID() == ""):
 			message = fmt.Sprintf("%s contains %s", object, hits[0])
-			advice.Fix = "Remove it. Then revoke the token, or rotate the encryption key and rekey Vault, because the repository's history keeps the value."
+			advice.Fix = "Copy it to a safe place, and remove it. The repository's history keeps the value. " + judge.ReplaceKeysFix
 		case storesRootToken(o):
 			message, advice.Problem = object+" has the operator keep the root token in a Secret", "A root token is stored in the cluster"
-			advice.Fix = "Set spec.unsealConfig.options.storeRootToken to false. Then revoke the token, and delete vault-root from the Secret."
+			advice.Fix = "Set spec.unsealConfig.options.storeRootToken to false. Then revoke the token with -mode=orphan, which " +
+				"keeps its child tokens but not its leases, and delete vault-root from the Secret."
 		default:
 			continue
 		}

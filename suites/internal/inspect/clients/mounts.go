@@ -131,8 +131,7 @@ const ReviewerCheck = "OPS-39"
 // StoredReviewer is the cause of that check's findings, with a mount as its instance.
 var StoredReviewer = conformance.Cause{
 	ID: "stored-reviewer-token",
-	Fix: "If no token of a pod is stored there, accept this finding. Otherwise configure the mount without " +
-		"token_reviewer_jwt. " + ReconfigureFix,
+	Fix: ReconfigureFix + " Omit token_reviewer_jwt. If no token of a pod is stored there, accept this finding instead.",
 }
 
 // How to configure a mount for the cluster in which Vault runs. The example requires a token in Vault's container.
