@@ -3,4 +3,6 @@
 // check's subject, and requires that the check then does not pass under its title.
 //
 // The fakes are in memory, behind the real Kubernetes and Vault clients, and time is simulated.
+//
+// TestAdvice follows the fixes that the checks print, with a real Vault behind the same fake cluster.
 package failedrequests
