@@ -130,7 +130,7 @@ const ReviewerCheck = "OPS-39"
 
 // StoredReviewer is the cause of that check's findings, with a mount as its instance.
 var StoredReviewer = conformance.Cause{
-	ID: "stored-reviewer-token",
+	ID:  "stored-reviewer-token",
 	Fix: ReconfigureFix + " Omit token_reviewer_jwt. If no token of a pod is stored there, accept this finding instead.",
 }
 
