@@ -1,6 +1,7 @@
 package secretfile
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/hex"
@@ -65,6 +66,9 @@ type part struct {
 // vault operator init in any format, or JSON or a Kubernetes Secret that has those under any names. ignored describes
 // the input that is not used. Neither it nor the error repeats a key.
 func ParseKeys(content []byte) (keys [][]byte, ignored []string, err error) {
+	if bytes.Contains(content, []byte("ENC[AES256_GCM,")) { // each of its IVs looks like a key
+		return nil, nil, errors.New("is encrypted with SOPS: pass <(sops -d FILE) instead")
+	}
 	f := keyFile{seen: map[string]string{}, secret: secretKind.Match(content)}
 	err = part{keyFile: &f}.read(content)
 	switch {
@@ -193,7 +197,7 @@ func (p part) add(where, text string) {
 	switch {
 	case len(key) >= shortestEncryptedKey:
 		p.ignore(where, "a key that appears to be encrypted: decrypt it with `base64 -d | gpg -dq`")
-	case !isKey(key) && encoded.MatchString(text):
+	case !isKey(key) && encoded.MatchString(text) && len(text) != hex.EncodedLen(wholeKey):
 		p.ignore(where, fmt.Sprintf("%s: it has %d characters, and a key has 44 in base64, or 64 or 66 in hex", notAKey, len(text)))
 	case !isKey(key):
 		p.ignore(where, notAKey)

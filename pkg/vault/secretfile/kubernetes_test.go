@@ -102,6 +102,12 @@ func TestKeysInADirectory(t *testing.T) {
 	testutil.WantError(t, "a large directory", err, "exceed 1 MiB")
 }
 
+func TestTheIVOfSOPSIsNoKey(t *testing.T) {
+	iv := base64.StdEncoding.EncodeToString(make([]byte, wholeKey))
+	_, _, err := ParseKeys([]byte("key0: ENC[AES256_GCM,data:AAAA,iv:" + iv + ",tag:AAAA,type:str]"))
+	testutil.WantError(t, "SOPS", err, "sops -d")
+}
+
 func TestMoreKeysThanVaultIssuesAreRefused(t *testing.T) {
 	for count, want := range map[int]string{maxKeys: "", maxKeys + 1: "contains 256 keys, but the limit is 255", 20_000: "20000 keys"} {
 		var content []byte
