@@ -47,6 +47,8 @@ func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint 
 			return s.Errorf(entry+".check", "check is required: add the ID of the finding, such as check: %s", example(ids))
 		case known < 0:
 			return s.Errorf(entry+".check", "unknown check %q: %s", a.Check, hint)
+		case s.Blank(entry + ".object"):
+			return s.Errorf(entry+".object", "object has no value for %s: set it, or remove the line to accept every object", a.Check)
 		case a.Cause == "" && a.Object != "":
 			return s.Errorf(entry+".object", "cause is required with object for %s: add the cause that the finding shows, or use --write-accepted", a.Check)
 		case a.Cause == "" && a.Detail != "":

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // recorded writes the findings of a run and reads them back, as if a user had reviewed them.
@@ -27,6 +29,13 @@ func recorded(t *testing.T, r *Report) []Acceptance {
 		got[i].Unreviewed = false
 	}
 	return got
+}
+
+func TestAnObjectWithoutAValueDoesNotAcceptEveryObject(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "accepted.yaml")
+	testutil.WriteFile(t, path, "- check: TLS-05\n  cause: other\n  object:\n  reason: r\n  owner: o\n  until: 2027-03-31\n")
+	_, err := LoadAccepted(path, []string{"TLS-05"}, "")
+	testutil.WantError(t, "a blank object", err, "object has no value")
 }
 
 func TestRecordedFindingsCertifyTheNextRun(t *testing.T) {

@@ -30,11 +30,14 @@ func (s *Source) Line(field string) int {
 	return s.lines[field]
 }
 
+// Blank reports whether a field has a key but no value, as a template with an unset variable leaves it.
+func (s *Source) Blank(field string) bool { return s.blank[field] }
+
 // CheckSelectors rejects an ambiguous use of the fields that select a Vault, which could direct a command at another one.
 func (s *Source) CheckSelectors(fields ...string) error {
 	for _, field := range fields {
 		switch {
-		case s.blank[field]: // as a template leaves it
+		case s.Blank(field):
 			return s.Errorf(field, "%s has no value: set it, or remove the line", field)
 		case s.secondDocument > 0 && s.lines[field] >= s.secondDocument:
 			return s.Errorf(field, "%s is in a second YAML document, which may describe another Vault: "+

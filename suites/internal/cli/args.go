@@ -48,11 +48,13 @@ func normalize(root *cobra.Command, args []string) ([]string, error) {
 			cmd, path = child(cmd, word), append(path, word)
 		}
 	}
-	for _, arg := range flags {
+	for i, arg := range flags {
 		f := lookupFlag(cmd, arg.name)
 		switch {
 		case f == nil:
 			return nil, unknownFlag(cmd, arg.name)
+		case dropsAFile(f, arg, flags[:i]):
+			return nil, usageErrorf("--%s takes one file, but was given twice: combine the files", f.Name)
 		case arg.hasValue:
 			path = append(path, "--"+f.Name+"="+arg.value)
 		default:
@@ -60,6 +62,15 @@ func normalize(root *cobra.Command, args []string) ([]string, error) {
 		}
 	}
 	return slices.Concat(path, []string{"--"}, positional), nil
+}
+
+// dropsAFile reports whether arg would replace the file of an earlier argument.
+func dropsAFile(f *pflag.Flag, arg argument, earlier []argument) bool {
+	_, repeatable := f.Value.(pflag.SliceValue)
+	isFile := slices.Contains([]string{"accepted", "budgets", "changes", "keys-file", "profiles", "target"}, f.Name)
+	return isFile && !repeatable && slices.ContainsFunc(earlier, func(other argument) bool {
+		return other.name == arg.name && other.value != "" && other.value != arg.value
+	})
 }
 
 // readFlag reads the flag in word, and takes its value from rest if it requires one.

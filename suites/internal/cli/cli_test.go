@@ -24,6 +24,7 @@ func TestBadArgumentsAreOneClearSentence(t *testing.T) {
 		"unknown command":       {[]string{"explode", "-h"}, `unknown command "explode"`},
 		"a typo":                {[]string{"certfy"}, "did you mean certify?"},
 		"a typo in a flag":      {[]string{"describe", "-namespce=a"}, "did you mean --namespace?"},
+		"two files":             {[]string{"audit", "--target", "a.yaml", "--target=b.yaml"}, "--target takes one file"},
 		"a missing value":       {[]string{"describe", "--context"}, "--context requires a value"},
 		"a bare profile":        {[]string{"certify", "smoke"}, "did you mean --profile smoke?"},
 		"an unknown topic":      {[]string{"help", "descibe"}, "did you mean describe?"},
