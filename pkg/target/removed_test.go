@@ -41,7 +41,11 @@ func TestRemovedPodIsNotJustSealed(t *testing.T) {
 	pod := corev1.Pod{Name: "vault-1"}
 	_, err = leader.Root().Logical().Write("sys/storage/raft/remove-peer", map[string]any{"server_id": "vault-1"})
 	testutil.Must(t, err)
-	testutil.Eventually(t, "vault-1 notices its removal", func() bool { return vault.podState(t.Context(), pod).Removed })
+	// Vault reports its removal before it has stored it, and seals itself afterward.
+	testutil.Eventually(t, "vault-1 notices its removal", func() bool {
+		state := vault.podState(t.Context(), pod)
+		return state.Removed && state.Sealed
+	})
 	second.Kill()
 	second.Start()
 
