@@ -15,7 +15,8 @@ var causeWithProblem = regexp.MustCompile(`Cause\{\s*ID:\s*"([^"]+)"[^{}]*\bProb
 
 // causesOfUpgrades are reported by the comparison of two versions of manifests, which is not a registered check.
 const causesOfUpgrades = `data-volume-lost client-address-removed backend-changed raft-quorum-lost raft-node-id-changed
-	raft-address-removed client-protocol-changed certificate-changed`
+	raft-address-removed client-protocol-changed certificate-changed
+	key-location-changed snapshots-removed becomes-copy copy-no-longer-isolated`
 
 func TestExplainKnowsEveryCauseWithATitle(t *testing.T) {
 	known := map[string]bool{}

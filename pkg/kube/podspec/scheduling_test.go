@@ -134,7 +134,7 @@ func TestCheckScheduling(t *testing.T) {
 		"cordon with a spare node":         {[]edit{cordon(0)}, ""},
 		"cordon with a local volume":       {[]edit{cordon(0), local}, "can mount the volume of PVC data-vault-0"},
 		"cordon with an unreadable volume": {[]edit{cordon(0), releasedRoles}, "may be bound to that node"},
-		"cordon without a spare node":      {[]edit{cordon(0), cordon(3)}, "kubectl uncordon node-0"},
+		"cordon without a spare node":      {[]edit{cordon(0), cordon(3)}, "kubectl --context CONTEXT uncordon node-0"},
 		"cordon with a full spare node":    {[]edit{cordon(0), fullSpare}, "resource requests"},
 		"cordon of a zone's only node":     {[]edit{cordon(0), spareInUsedZone}, "topology spread"},
 		"two cordons with one spare node":  {[]edit{cordon(0), cordon(1)}, "node node-1 of pod vault-1 is cordoned"},

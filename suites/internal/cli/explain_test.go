@@ -81,14 +81,15 @@ func TestExplainListsEveryTitleOfACheck(t *testing.T) {
 	for _, want := range []string{
 		"Vault's service account has excessive permissions",
 		"Vault cannot label its pods (cause cannot-label-pods) Fix: Bind a Role",
+		"A pod with an empty volume cannot find its peers",
 		"Vault does not start without its service account token",
 	} {
 		if !strings.Contains(oneLine(out), want) {
 			t.Errorf("%q is missing:\n%s", want, out)
 		}
 	}
-	if e := executeJSON[explanation](t, "explain", "ISO-07", "-o", "json"); len(e.OtherProblems) != 2 {
-		t.Errorf("as JSON, got the other problems %+v, want 2", e.OtherProblems)
+	if e := executeJSON[explanation](t, "explain", "ISO-07", "-o", "json"); len(e.OtherProblems) != 3 {
+		t.Errorf("as JSON, got the other problems %+v, want 3", e.OtherProblems)
 	}
 }
 

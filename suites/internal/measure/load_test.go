@@ -112,7 +112,7 @@ func TestTheJournalStaysUntilAllIsUndone(t *testing.T) {
 	if err := r.journal.Begin(cordon); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.end(t.Context()); err == nil || !strings.Contains(err.Error(), "Cordon node-a was not undone: run `vaultproof recover --kubeconfig FILE --artifacts "+filepath.Join(dir, "artifacts")+"`") {
+	if err := r.end(t.Context()); err == nil || !strings.Contains(err.Error(), "Cordon node-a was not undone: run `vaultproof recover --context CONTEXT --artifacts "+filepath.Join(dir, "artifacts")+"`") {
 		t.Errorf("%v, want what to do about it", err)
 	}
 	if open, err := fault.OpenIn(r.path()); err != nil || len(open) != 1 {
