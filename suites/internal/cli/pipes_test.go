@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	soundSnapshot = "../../../bootstrap/internal/drill/testdata/86b15dfc/snapshots/vault-20270104T172751Z-56-4a0399df.snap"
-	migrateLine   = "migrate --context none --config testdata/migrate/stack.yaml --keys-file testdata/migrate/init.txt --dry-run "
+	soundSnapshot      = "../../../bootstrap/internal/drill/testdata/86b15dfc/snapshots/vault-20270104T172751Z-56-4a0399df.snap"
+	migrateWithoutKeys = "migrate --context none --config testdata/migrate/stack.yaml --dry-run "
+	migrateLine        = migrateWithoutKeys + "--keys-file testdata/migrate/init.txt "
 )
 
 func namedPipe(t *testing.T) string {
@@ -30,7 +31,7 @@ func TestASignalEndsTheWaitForAPipe(t *testing.T) {
 	isolate(t)
 	for _, line := range []string{
 		migrateLine + "--from-snapshot PIPE",
-		migrateLine + "--from-snapshot a.snap --keys-file PIPE",
+		migrateWithoutKeys + "--from-snapshot a.snap --keys-file PIPE",
 		"drill " + soundSnapshot + " --keys-file PIPE",
 		"deploy --context none --config PIPE",
 		"audit --context none --target PIPE",
@@ -40,8 +41,14 @@ func TestASignalEndsTheWaitForAPipe(t *testing.T) {
 			pipe, done := namedPipe(t), make(chan int, 1)
 			args := strings.Fields(strings.Replace(line, "PIPE", pipe, 1) + " --artifacts " + t.TempDir())
 			go func() { done <- Main(args, io.Discard, t.Output()) }()
-			writer, err := os.OpenFile(pipe, os.O_WRONLY, 0) // returns once the command has opened the pipe
-			testutil.Must(t, err)
+			var writer *os.File
+			NewWithT(t).Eventually(func() (err error) {
+				if len(done) > 0 {
+					return StopTrying("the command ended without opening the pipe")
+				}
+				writer, err = os.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0) // fails until the command opens it
+				return err
+			}, "1m").Should(Succeed())
 			defer writer.Close()
 			testutil.Must(t, syscall.Kill(os.Getpid(), syscall.SIGTERM))
 			NewWithT(t).Eventually(done, "1m").Should(Receive(Not(BeZero())))
@@ -69,7 +76,7 @@ func TestMigrateReadsASnapshotFromAPipe(t *testing.T) {
 func TestUnusablePipesAreRefused(t *testing.T) {
 	isolate(t)
 	for line, want := range map[string]string{
-		migrateLine + "--from-snapshot - --keys-file /dev/stdin":           "only one of the backup and --keys-file",
+		migrateWithoutKeys + "--from-snapshot - --keys-file /dev/stdin":    "only one of the backup and --keys-file",
 		migrateLine + "--from-snapshot testdata/migrate/stack.yaml":        "decrypt or unpack it",
 		"gate --context a --manifests - --base testdata --from-snapshot -": "only one of the backup and --manifests",
 		"audit --kubeconfig " + namedPipe(t):                               "write it to a file",
