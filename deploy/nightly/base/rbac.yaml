@@ -49,6 +49,16 @@ rules:
   - apiGroups: [""]
     resources: ["persistentvolumes"]
     verbs: ["get"]
+  # If a NetworkPolicy would block the new pod, find out whether another kind of policy may allow that traffic.
+  - apiGroups: ["cilium.io"]
+    resources: ["ciliumclusterwidenetworkpolicies", "ciliumnetworkpolicies"]
+    verbs: ["list"]
+  - apiGroups: ["crd.projectcalico.org"]
+    resources: ["globalnetworkpolicies", "networkpolicies"]
+    verbs: ["list"]
+  - apiGroups: ["policy.networking.k8s.io"]
+    resources: ["adminnetworkpolicies"]
+    verbs: ["list"]
   # Find Vault's clients, which must work again after a fault.
   - apiGroups: ["admissionregistration.k8s.io"]
     resources: ["mutatingwebhookconfigurations"]
