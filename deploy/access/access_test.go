@@ -92,8 +92,6 @@ func TestRolesCoverTheCode(t *testing.T) {
 				"create namespaces", "patch namespaces", "delete namespaces",
 				// A denial of these leaves a part of an unsealer untested, and blocks nothing.
 				"create authorization.k8s.io subjectaccessreviews", "list batch jobs", "list apps daemonsets",
-				"create chaos-mesh.org timechaos", "get chaos-mesh.org timechaos", "patch chaos-mesh.org timechaos", "delete chaos-mesh.org timechaos",
-				"update chaos-mesh.org timechaos",
 			},
 		},
 	} {

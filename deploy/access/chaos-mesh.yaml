@@ -7,7 +7,7 @@ metadata:
   name: vaultproof-chaos-mesh
 rules:
   # Find the faults that killed runs left.
-  - {apiGroups: [chaos-mesh.org], resources: [networkchaos, podchaos, stresschaos, timechaos], verbs: [list]}
+  - {apiGroups: [chaos-mesh.org], resources: [networkchaos, podchaos, stresschaos], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -41,8 +41,6 @@ func PodsOf(f Fault) (pods []string, limited bool) {
 		return []string{f.Pod}, true
 	case *HeldSeal:
 		return []string{f.Pod}, true
-	case *ClockSkew:
-		return []string{f.Pod}, true
 	case *SlowDisk:
 		return []string{f.Pod}, true
 	case *PacketDrop:

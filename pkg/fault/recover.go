@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -253,7 +254,7 @@ func (r *recovery) undoEntries(ctx context.Context, path string, entries []Entry
 
 // removeChaos deletes the object if it has the labels of a dead run. A name in a file is not enough to delete it.
 func removeChaos(ctx context.Context, r *recovery, ref Ref) (removed bool, err error) {
-	object := chaosKinds[ref.Kind].SpawnObject()
+	object := v1alpha1.AllKinds()[ref.Kind].SpawnObject()
 	err = r.chaos.Get(ctx, ctrl.ObjectKey{Namespace: ref.Namespace, Name: ref.Name}, object)
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 		return false, nil

@@ -306,6 +306,19 @@ func leaveIn(t *testing.T, path, cluster string, ref Ref) {
 	}
 }
 
+func TestRecoverUndoesTheClockSkewOfAnEarlierRelease(t *testing.T) {
+	dir := leftBy(t, Ref{Kind: "TimeChaos", Namespace: "vault", Name: "clock"})
+	skew := &v1alpha1.TimeChaos{ObjectMeta: labelled("clock", ofARun)}
+	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(skew).Build()
+	done, err := (&recovery{client: fake.NewClientset(), chaos: chaos}).all(t.Context(), dir)
+	if err != nil || !slices.Equal(done.Removed, []string{"TimeChaos vault/clock"}) {
+		t.Errorf("removed %v (%v), want the TimeChaos", done.Removed, err)
+	}
+	if err := chaos.Get(t.Context(), ctrl.ObjectKeyFromObject(skew), skew); !apierrors.IsNotFound(err) {
+		t.Errorf("reading the TimeChaos returned %v, want it deleted", err)
+	}
+}
+
 // Recovery enables disabled secret versions, or reports which ones to enable.
 func TestRecoverEnablesVersions(t *testing.T) {
 	dir := leftBy(t, Ref{Kind: kindSecretVersion, Namespace: "share-0", Name: "1"})

@@ -16,7 +16,7 @@ import (
 // The kernel's packet schedulers that make a network slow.
 const (
 	schedulerRate  = "tbf"
-	schedulerDelay = "netem"
+	schedulerDelay = "netem" // only a user's NetworkChaos needs it
 	// schedulerFilter lets the others apply to only some addresses.
 	schedulerFilter = "prio"
 )
@@ -42,43 +42,23 @@ const (
 	queueFor = time.Second
 )
 
-// SlowNetwork slows the outbound traffic of one Vault pod, by limiting its rate or by delaying each
-// packet. Set exactly one of Rate and Delay.
+// SlowNetwork limits the rate of the outbound traffic of one Vault pod.
 type SlowNetwork struct {
 	Env *Env
 	Pod string
 	// Rate is the limit, in bytes per second.
 	Rate uint32
-	// Delay is the latency added to each packet.
-	Delay time.Duration
 	// Duration is the time after which the fault ends automatically, in whole seconds.
 	Duration time.Duration
 }
 
-// Kind returns "bandwidth-limit" or "network-delay".
-func (f *SlowNetwork) Kind() string {
-	if f.Delay > 0 {
-		return "network-delay"
-	}
-	return "bandwidth-limit"
-}
+// Kind returns "bandwidth-limit".
+func (f *SlowNetwork) Kind() string { return "bandwidth-limit" }
 
-// Target returns the pod name and the rate or delay.
-func (f *SlowNetwork) Target() string {
-	if f.Delay > 0 {
-		return fmt.Sprintf("%s (%s)", f.Pod, f.Delay)
-	}
-	return fmt.Sprintf("%s (%d bytes/s)", f.Pod, f.Rate)
-}
+// Target returns the pod name and the rate.
+func (f *SlowNetwork) Target() string { return fmt.Sprintf("%s (%d bytes/s)", f.Pod, f.Rate) }
 
 func (*SlowNetwork) Terminates(corev1.Pod) bool { return false }
-
-func (f *SlowNetwork) scheduler() string {
-	if f.Delay > 0 {
-		return schedulerDelay
-	}
-	return schedulerRate
-}
 
 // requireSchedulers checks that a node's kernel has packet schedulers, because without one Chaos Mesh fails partway and
 // does not clean up.
@@ -98,27 +78,27 @@ func (e *Env) requireSchedulers(ctx context.Context, node string, kinds ...strin
 
 // Inject creates a NetworkChaos.
 func (f *SlowNetwork) Inject(ctx context.Context) (Injected, error) {
-	if (f.Rate > 0) == (f.Delay > 0) {
-		return nil, fmt.Errorf("%w: set exactly one of Rate and Delay, got %d bytes/s and %s", ErrUnavailable, f.Rate, f.Delay)
+	if f.Rate == 0 {
+		return nil, fmt.Errorf("%w: set Rate to at least 1 byte per second", ErrUnavailable)
 	}
 	where, err := f.Env.findContainer(ctx, f.Pod)
 	if err != nil {
 		return nil, err
 	}
-	if err := f.Env.requireSchedulers(ctx, where.node, f.scheduler()); err != nil {
+	if err := f.Env.requireSchedulers(ctx, where.node, schedulerRate); err != nil {
 		return nil, err
 	}
-	if before, err := where.readScheduler(ctx, f.scheduler()); err != nil {
+	if before, err := where.readScheduler(ctx, schedulerRate); err != nil {
 		return nil, err
 	} else if before.exists() {
 		return nil, fmt.Errorf("%w: pod %s already has a packet scheduler %s that vaultproof did not create",
-			ErrUnavailable, f.Pod, f.scheduler())
+			ErrUnavailable, f.Pod, schedulerRate)
 	}
 	created, err := f.Env.create(ctx, f.object())
 	if err != nil {
 		return nil, err
 	}
-	slow := &slowed{chaosObject: created, pod: where.pod, scheduler: f.scheduler(), delay: f.Delay}
+	slow := &slowed{chaosObject: created, pod: where.pod}
 	if err := created.awaitApplied(ctx); err != nil {
 		return nil, errors.Join(err, slow.Recover(context.WithoutCancel(ctx)))
 	}
@@ -127,30 +107,22 @@ func (f *SlowNetwork) Inject(ctx context.Context) (Injected, error) {
 
 func (f *SlowNetwork) object() *v1alpha1.NetworkChaos {
 	duration := f.Duration.Truncate(time.Second).String()
-	object := &v1alpha1.NetworkChaos{
+	queue := max(uint32(float64(f.Rate)*queueFor.Seconds()), burst)
+	return &v1alpha1.NetworkChaos{
 		ObjectMeta: f.Env.objectMeta("slow", f.Pod),
 		Spec: v1alpha1.NetworkChaosSpec{
 			PodSelector: podSelector(f.Env.Namespace, []string{f.Pod}),
+			Action:      v1alpha1.BandwidthAction,
+			Bandwidth:   &v1alpha1.BandwidthSpec{Rate: fmt.Sprintf("%dbps", f.Rate), Buffer: burst, Limit: queue},
 			Direction:   v1alpha1.To,
 			Duration:    &duration,
 		},
 	}
-	if f.Delay > 0 {
-		object.Spec.Action = v1alpha1.DelayAction
-		object.Spec.Delay = &v1alpha1.DelaySpec{Latency: fmt.Sprintf("%dus", f.Delay.Microseconds()), Jitter: "0ms", Correlation: "0"}
-		return object
-	}
-	object.Spec.Action = v1alpha1.BandwidthAction
-	queue := max(uint32(float64(f.Rate)*queueFor.Seconds()), burst)
-	object.Spec.Bandwidth = &v1alpha1.BandwidthSpec{Rate: fmt.Sprintf("%dbps", f.Rate), Buffer: burst, Limit: queue}
-	return object
 }
 
 type slowed struct {
 	*chaosObject
-	pod       *corev1.Pod
-	scheduler string
-	delay     time.Duration
+	pod *corev1.Pod
 }
 
 // scheduler is one of the kernel's packet schedulers with its counters; the zero value is
@@ -190,7 +162,7 @@ func schedulerOf(output, kind string) (scheduler, error) {
 // namespace held packets back.
 func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 	poll := witnessPoll{unseen: "the packet schedulers were not read", diagnostics: s.diagnostics}
-	return poll.await(ctx, s.env.scheduledPackets([]*corev1.Pod{s.pod}, s.scheduler, s.delay))
+	return poll.await(ctx, s.env.scheduledPackets([]*corev1.Pod{s.pod}, schedulerRate, 0))
 }
 
 // scheduledPackets observes whether the scheduler of one of the pods has held packets back since the first reading.

@@ -65,20 +65,8 @@ func TestSlowNetworkObjects(t *testing.T) {
 	if limited.Delay != nil {
 		t.Errorf("Delay = %v, want nil", limited.Delay)
 	}
-	delayed := (&SlowNetwork{Env: env, Pod: "vault-0", Delay: 30 * time.Millisecond, Duration: time.Minute}).object().Spec
-	if got := delayed.Action; got != v1alpha1.DelayAction {
-		t.Errorf("Action = %v, want %v", got, v1alpha1.DelayAction)
-	}
-	if got := delayed.Delay.Latency; got != "30000us" {
-		t.Errorf("Delay.Latency = %q, want 30000us", got)
-	}
-	if delayed.Bandwidth != nil {
-		t.Errorf("Bandwidth = %v, want nil", delayed.Bandwidth)
-	}
-	for _, neither := range []*SlowNetwork{{Env: env}, {Env: env, Rate: 1, Delay: 1}} {
-		if _, err := neither.Inject(t.Context()); !errors.Is(err, ErrUnavailable) {
-			t.Errorf("%+v: %v, want ErrUnavailable", neither, err)
-		}
+	if _, err := (&SlowNetwork{Env: env}).Inject(t.Context()); !errors.Is(err, ErrUnavailable) {
+		t.Errorf("without a rate: %v, want ErrUnavailable", err)
 	}
 }
 
@@ -109,9 +97,9 @@ func TestSlowNetworkIsWitnessedByThrottledPackets(t *testing.T) {
 			}
 			return "", nil
 		})
-		_, err := (&SlowNetwork{Env: env, Pod: "vault-0", Delay: 100 * time.Millisecond}).Inject(t.Context())
-		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "does not support the packet scheduler netem") {
-			t.Errorf("a kernel without netem: %v, want ErrUnavailable with the reason", err)
+		_, err := (&SlowNetwork{Env: env, Pod: "vault-0", Rate: 16 << 10}).Inject(t.Context())
+		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "does not support the packet scheduler tbf") {
+			t.Errorf("a kernel without tbf: %v, want ErrUnavailable with the reason", err)
 		}
 		if open := openEntries(t, env.Journal.file.Name()); len(open) > 0 {
 			t.Errorf("the journal has %v to undo for a fault that never started", open)

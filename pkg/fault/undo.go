@@ -53,6 +53,9 @@ var (
 	_ = madeOf(v1alpha1.KindNetworkChaos)
 )
 
+// No fault creates a TimeChaos, but the journal of an earlier release can name one.
+var _ = registerUndo(v1alpha1.KindTimeChaos, removeChaos)
+
 // Journal kinds of objects that a run creates for itself. Recovery finds them by label, so that a name in
 // a file is not enough to delete a pod.
 const (

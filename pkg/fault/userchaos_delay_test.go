@@ -38,20 +38,14 @@ func TestADelayIsWitnessedOnlyWithItsValue(t *testing.T) {
 				return "", nil
 			}
 			packets++
-			if packets == 1 {
-				return "[]", nil // SlowNetwork refuses a pod that already has the scheduler
-			}
 			return fmt.Sprintf(`[{"kind":"netem","options":{%s},"packets":%d}]`, options, packets), nil
 		})
 		own, err := chaosFrom(t.Context(), env, "NetworkChaos", delayed("latency: 0.5s"))
 		NewWithT(t).Expect(err).NotTo(HaveOccurred())
-		for _, f := range []Fault{own, &SlowNetwork{Env: env, Pod: "vault-0", Delay: 500 * time.Millisecond, Duration: time.Minute}} {
-			options, packets = `"delay":{"delay":0.499999,"jitter":0,"correlation":0}`, 0
-			mustHit(t, f, env, "netem went from")
-			for _, options = range []string{`"loss-random":{"loss":0.01}`, `"delay":{"delay":0.05}`} {
-				packets = 0
-				mustMiss(t, f, time.Minute)
-			}
+		options = `"delay":{"delay":0.499999,"jitter":0,"correlation":0}`
+		mustHit(t, own, env, "netem went from")
+		for _, options = range []string{`"loss-random":{"loss":0.01}`, `"delay":{"delay":0.05}`} {
+			mustMiss(t, own, time.Minute)
 		}
 	})
 }

@@ -96,14 +96,6 @@ var walkFaults = []walkFault{
 	{kind: "bandwidth-limit", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Rate: bandwidthLimit, Duration: m.lifetime}, nil
 	}},
-	{kind: "network-delay", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Delay: networkDelay, Duration: m.lifetime}, nil
-	}},
-	{kind: "clock-skew", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		name := m.victim.Pod.Name
-		clock := clockOf(m.r.Target, name)
-		return &fault.ClockSkew{Env: m.r.Faults, Pod: name, By: clockAhead, Duration: m.lifetime, Clock: clock}, nil
-	}},
 	{kind: "partition-in-failover", lasts: true, choose: partitionInFailover},
 	{kind: "kill-in-unseal", choose: killInUnseal},
 }
@@ -200,17 +192,9 @@ func faultForStep(ctx context.Context, s schedule.Step, m stepState) (fault.Faul
 	return nil, m.r.Inconclusive("unknown fault kind %s", s.Kind)
 }
 
-// Parameters of the random walk's faults that degrade Vault without stopping it.
-const (
-	// bandwidthLimit is a pod's egress limit in bytes per second. It is less than a standby needs for status requests
-	// and raft.
-	bandwidthLimit = 16 << 10
-	// networkDelay is added to each outgoing packet. It is similar to intercontinental latency, and below raft's
-	// timeouts.
-	networkDelay = 100 * time.Millisecond
-	// clockAhead is the clock skew: large enough to detect, but small compared with the TTLs of tokens and leases.
-	clockAhead = 15 * time.Second
-)
+// bandwidthLimit is a pod's egress limit in bytes per second. It is less than a standby needs for status requests and
+// raft.
+const bandwidthLimit = 16 << 10
 
 // partitionOneWay partitions the pod's zone from the other Vault pods in one direction, chosen by the seed.
 func partitionOneWay(_ context.Context, m stepState) (fault.Fault, error) {
@@ -221,23 +205,4 @@ func partitionOneWay(_ context.Context, m stepState) (fault.Fault, error) {
 	directions := []v1alpha1.Direction{v1alpha1.To, v1alpha1.From}
 	p.Direction = directions[m.r.Rand.IntN(len(directions))]
 	return p, nil
-}
-
-// clockOf returns a function that reads the current time from a pod's Vault.
-func clockOf(t *target.Target, pod string) func(context.Context) (time.Time, error) {
-	return func(ctx context.Context) (time.Time, error) {
-		client, closeClient, err := t.Pod(ctx, pod)
-		if err != nil {
-			return time.Time{}, err
-		}
-		defer closeClient()
-		health, err := client.Sys().HealthWithContext(ctx)
-		if err != nil {
-			return time.Time{}, fmt.Errorf("sys/health: %w", err)
-		}
-		if health.ServerTimeUTC == 0 {
-			return time.Time{}, errors.New("sys/health has no server_time_utc")
-		}
-		return time.Unix(health.ServerTimeUTC, 0), nil
-	}
 }

@@ -27,7 +27,7 @@ rules:
     resources: ["daemonsets"]
     verbs: ["get"]
   - apiGroups: ["chaos-mesh.org"]
-    resources: ["networkchaos", "podchaos", "stresschaos", "timechaos"]
+    resources: ["networkchaos", "podchaos", "stresschaos"]
     verbs: ["list"]
   # Find the marked Roles that an interrupted run modified and did not restore.
   - apiGroups: ["rbac.authorization.k8s.io"]
@@ -144,7 +144,7 @@ rules:
     verbs: ["get", "update"]
   # After Chaos Mesh 2.8.4, its webhook requires update for a patch, such as the removal of a stuck fault's finalizers.
   - apiGroups: ["chaos-mesh.org"]
-    resources: ["networkchaos", "podchaos", "stresschaos", "timechaos"]
+    resources: ["networkchaos", "podchaos", "stresschaos"]
     verbs: ["get", "create", "update", "patch", "delete"]
   # The Lease that shows other runs that this one is active.
   - apiGroups: ["coordination.k8s.io"]
