@@ -59,7 +59,7 @@ jobs:
       matrix:
         include:
           - {images: pull, targets: certify e2e NAME=rehearse}
-          - {images: build, targets: certify} # rehearse requires versions of Vault that cannot be compiled
+          - {images: build, targets: certify}
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:

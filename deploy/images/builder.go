@@ -19,9 +19,9 @@ import (
 type Mode string
 
 const (
-	Auto  Mode = "auto"  // pull; as root without the registries, build, with released programs from conda-forge
+	Auto  Mode = "auto"  // pull; as root without the registries, build, but prefer conda-forge's Kubernetes
 	Pull  Mode = "pull"  // from their registries
-	Build Mode = "build" // from Go modules and Debian packages
+	Build Mode = "build" // from Go modules, and from packages of Debian and conda-forge
 )
 
 // ParseMode parses a mode. The empty string means Auto.
@@ -93,7 +93,7 @@ func (b *Builder) ensure(ctx context.Context, mode Mode, planned func(*run, Mode
 		return Set{}, err
 	}
 	defer r.unlock()
-	r.useConda = mode == Auto
+	r.compileKubernetes = mode == Build
 	set := func(mode Mode) (made Set, err error) {
 		err = r.withoutFailedConda(func() error {
 			p, err := planned(r, mode)
@@ -106,7 +106,7 @@ func (b *Builder) ensure(ctx context.Context, mode Mode, planned func(*run, Mode
 			if made, err = p.set(); err != nil {
 				return err
 			}
-			made.Vault, err = r.nodeVault(mode)
+			made.Vault, err = r.nodeVault(ctx, mode)
 			return err
 		})
 		return made, err
@@ -151,7 +151,7 @@ type run struct {
 	cannotCompile error
 
 	kubernetes, running string   // see Builder
-	useConda            bool     // released builds may come from conda-forge
+	compileKubernetes   bool     // even if conda-forge has it
 	request             *Request // nil for everything, in one archive
 	nodeInUse           bool     // a cluster is being created from the node image
 	pullOnly            bool     // this user or system cannot build a node image
@@ -170,7 +170,7 @@ func (b *Builder) start(ctx context.Context) (*run, error) {
 	return r, err
 }
 
-// startWithoutSource begins a call that needs those only if it has to compile something.
+// startWithoutSource begins a call that compiles nothing.
 func (b *Builder) startWithoutSource(ctx context.Context) (*run, error) {
 	r := &run{omit: b.Omit, registry: b.Registry, log: b.Log, kubernetes: b.Kubernetes, running: b.RunningKubernetes}
 	r.pullOnly = effectiveUser() != 0 || !child.HostIsLinux()
@@ -216,7 +216,6 @@ func (r *run) make(ctx context.Context, p *plan) error {
 		if err := r.prepare(todo); err != nil {
 			return err
 		}
-		r.suggestConda(todo)
 	}
 	if err := r.schedule(ctx, todo); err != nil {
 		return err

@@ -17,17 +17,15 @@ import (
 type catalogue struct {
 	base, certificates, busybox, nettools      *component
 	kubernetes, containerd, cni, etcd, coredns *component
-	pause, localPath, vault, traefik           *component
+	pause, localPath, traefik                  *component
 	chaosController, chaosDaemon, chaosPause   *component
 	nsexec                                     *component
 	bootstrap, supervisor                      *component
 	secretManager, prober, networkBin          *component
 	// release is the version of the programs in kubernetes.
-	release kubernetesRelease
-	// releasedVault and releasedTraefik are conda-forge's builds; nil where the compiled ones are used.
-	releasedVault, releasedTraefik *component
-	loader                         *component
-	failpoints, lab                *component
+	release         kubernetesRelease
+	loader          *component
+	failpoints, lab *component
 }
 
 const nested = "deploy/images/"
@@ -75,14 +73,7 @@ func newCatalogue(root string) catalogue {
 			packages: []string{"github.com/rancher/local-path-provisioner"},
 			install:  map[string]string{"local-path-provisioner": "/usr/local/bin/local-path-provisioner"},
 		}.component(root),
-		vault: goBinary{
-			name: "vault", usual: 170 * time.Second, version: VaultVersion, module: "vault",
-			install: map[string]string{"vault": "/bin/vault"},
-		}.component(root),
-		traefik: goBinary{
-			name: "traefik", usual: 130 * time.Second, version: compiledTraefik, module: "traefik", packages: []string{"tool"},
-			ldflags: "-X github.com/traefik/traefik/v3/pkg/version.Version=" + compiledTraefik, install: bin("traefik"),
-		}.component(root),
+		traefik: condaProgram(condaTraefik, "/usr/local/bin/traefik"),
 		chaosController: goBinary{
 			name: "chaos-controller", usual: 70 * time.Second, version: chaosMeshBase, module: "chaos-mesh",
 			packages: []string{chaosCommands + "chaos-controller-manager"}, install: bin("chaos-controller-manager"),

@@ -12,7 +12,7 @@
 // shared dependencies, so that Go compiles each only once; a test enforces this. Their "instead" directories hold files
 // that replace upstream code, to omit the parts that no check uses. To change a version, write a module out with
 //
-//	go run ./fixtures/cmd/images -module vault DIR
+//	go run ./fixtures/cmd/images -module cluster DIR
 //
 // then change go.mod in DIR with the go command, and copy go.mod and go.sum back as go.mod.txt and go.sum.txt, without
 // the replace directives that point to local copies.

@@ -29,13 +29,13 @@ func TestMacOSPublishesWhatGoCompiles(t *testing.T) {
 	defer func(system string) { child.HostOS = system }(child.HostOS)
 	child.HostOS = "darwin"
 	for _, arch := range Architectures {
-		for _, ref := range []string{BootstrapRef, ProberRef, LabRef, TenantAppRef, SuitesRef, TraefikRef} {
+		for _, ref := range []string{BootstrapRef, ProberRef, LabRef, TenantAppRef, SuitesRef} {
 			if _, err := toArch(t, ref, arch); err != nil {
 				t.Errorf("%s for %s: %v", ref, arch, err)
 			}
 		}
 	}
-	for _, ref := range []string{PortableVaultRef, VaultRef, ChaosControllerRef, ChaosDaemonRef, PauseRef} {
+	for _, ref := range []string{PortableVaultRef, TraefikRef, ChaosControllerRef, ChaosDaemonRef, PauseRef} {
 		if _, err := toArch(t, ref, runtime.GOARCH); err == nil || !strings.Contains(err.Error(), "requires Linux") {
 			t.Errorf("%s: error %v, want one that says it requires Linux", ref, err)
 		}

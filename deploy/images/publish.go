@@ -47,10 +47,12 @@ func Publishable() []Published {
 		{Ref: "docker.io/" + defaultNode, For: "the kind cluster", Kind: true},
 		{Ref: KindVaultRef, For: "the stack of the kind cluster", Kind: true},
 		{Ref: TraefikRef, For: "the ingress of the kind cluster", Kind: true},
-		{Ref: VaultRef, For: "the stack where Vault is compiled", Kind: true},
 		{Ref: PostgresRef, For: "tenants of the kind cluster", Kind: true},
 	}
 }
+
+// Substitutes are the older images, with conda-forge's programs, that mode Build publishes in place of the defaults.
+var Substitutes = map[string]string{DefaultVaultRef: PortableVaultRef, DefaultTraefikRef: TraefikRef}
 
 // Variant is an image for one architecture, or the reason why there is none.
 type Variant struct {
@@ -61,8 +63,7 @@ type Variant struct {
 
 // Publish builds images for the given architectures and passes them to use, keyed by reference. use gets no entry for
 // an image with an upstream registry, which must be copied from there. Only mode Build builds substitutes for those,
-// because they lack security fixes: conda-forge's PortableVaultRef or else the compiled VaultRef for DefaultVaultRef,
-// and TraefikRef for DefaultTraefikRef.
+// because they lack security fixes; see Substitutes.
 func (b *Builder) Publish(ctx context.Context, mode Mode, refs, archs []string, use func(made map[string][]Variant) error) error {
 	r, err := b.start(ctx)
 	if err != nil {
@@ -71,18 +72,10 @@ func (b *Builder) Publish(ctx context.Context, mode Mode, refs, archs []string, 
 	defer r.unlock()
 	substitute := mode == Build
 	specs := publishableSpecs(r.root)
-	r.useConda = substitute && slices.Equal(archs, []string{runtime.GOARCH})
 	refs = slices.Clone(refs)
-	if i := slices.Index(refs, DefaultTraefikRef); i >= 0 && substitute {
-		refs[i] = TraefikRef
-	}
-	if c := r.catalogue(); slices.Contains(refs, TraefikRef) && c.releasedTraefik != nil && r.download(ctx, c.releasedTraefik) == nil {
-		specs[TraefikRef] = c.traefikImage()
-	}
-	if i := slices.Index(refs, DefaultVaultRef); i >= 0 && substitute && child.HostIsLinux() {
-		refs[i] = VaultRef
-		if r.canPublishConda(ctx, archs) {
-			refs[i] = PortableVaultRef
+	for i, ref := range refs {
+		if substitute && Substitutes[ref] != "" {
+			refs[i] = Substitutes[ref]
 		}
 	}
 	made, chosen := map[string][]Variant{}, map[string][]spec{}
@@ -127,19 +120,6 @@ func (b *Builder) Publish(ctx context.Context, mode Mode, refs, archs []string, 
 	return use(made)
 }
 
-// canPublishConda downloads conda-forge's build of PortableVault, which is for this machine's
-// architecture only, and reports whether that succeeded.
-func (r *run) canPublishConda(ctx context.Context, archs []string) bool {
-	if !slices.Contains(archs, runtime.GOARCH) {
-		return false
-	}
-	_, _, err := r.fetchVault(ctx, Auto, CondaForge, PortableVault)
-	if err != nil {
-		r.log.Info("conda-forge's build of Vault is not available", "version", PortableVault, "reason", err)
-	}
-	return err == nil
-}
-
 // finish assembles an image from its cached layers. The layers of the suites are never cached, so it builds them first.
 func (r *run) finish(ctx context.Context, s spec, work string) (image Image, err error) {
 	if s.ref != SuitesRef {
@@ -163,9 +143,6 @@ func publishableSpecs(root string) map[string]spec {
 	for _, s := range slices.Concat(c.core(), c.workload(), c.chaosMesh(), c.own(), c.tenants(root)) {
 		specs[s.ref] = s
 	}
-	alphaTraefik := specs[TraefikRef]
-	alphaTraefik.ref = alphaTraefikRef
-	specs[alphaTraefikRef] = alphaTraefik
 	delete(specs, PostgresRef) // built only for local tenant clusters
 	return specs
 }

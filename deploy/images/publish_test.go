@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -85,22 +86,17 @@ func TestImagesOfAnotherArchitecture(t *testing.T) {
 		other = Architectures[1]
 	}
 	for _, p := range Publishable() {
-		if p.Kind && p.Ref != VaultRef {
+		if p.Kind || p.Optional {
 			continue
 		}
-		if p.Ref == DefaultVaultRef { // only ever copied
-			p.Ref = PortableVaultRef
-		}
-		if p.Ref == DefaultTraefikRef {
-			p.Ref = TraefikRef
-		}
+		p.Ref = cmp.Or(Substitutes[p.Ref], p.Ref)
 		own, err := toArch(t, p.Ref, runtime.GOARCH)
 		if err != nil {
 			t.Errorf("%s for this machine: %v", p.Ref, err)
 			continue
 		}
 		foreign, err := toArch(t, p.Ref, other)
-		if p.Ref == ChaosDaemonRef || p.Ref == PortableVaultRef {
+		if p.Ref == ChaosDaemonRef || p.Ref == PortableVaultRef || p.Ref == TraefikRef {
 			if err == nil {
 				t.Errorf("%s requires a machine of its own architecture, but a cross-build was planned", p.Ref)
 			}

@@ -3,12 +3,12 @@ package images
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
@@ -36,22 +36,21 @@ func ParseEngine(s string) (Engine, error) {
 	return "", fmt.Errorf("unknown Terraform engine %q: use %s or %s", s, HashiCorp, OpenTofu)
 }
 
-// engine describes the sources of an Engine and of its providers. version is the one that is compiled.
+// engine describes the sources of an Engine and of its providers.
 type engine struct {
-	version, module, source string
-	registry                string       // its default host for providers
-	conda                   condaPackage // its released build
-	image, program          string       // the official image of the same release, and the program's path in it
+	registry       string       // its default host for providers
+	conda          condaPackage // its released build
+	image, program string       // the official image of the same release, and the program's path in it
 }
 
 var engines = map[Engine]engine{
 	HashiCorp: {
-		TerraformVersion, "terraform", "github.com/hashicorp/terraform", "registry.terraform.io",
+		"registry.terraform.io",
 		condaPackage{"terraform", "1.15.5", "h76a2195_0", "d44ba975db5801a2e841c0aebfc1d6743c7010450ab38d196a259102e9cb7c1e"},
 		"docker.io/hashicorp/terraform:1.15.5", "/bin/terraform",
 	},
 	OpenTofu: {
-		OpenTofuVersion, "opentofu", "github.com/opentofu/opentofu", "registry.opentofu.org",
+		"registry.opentofu.org",
 		condaPackage{"opentofu", "1.11.5", "ha770c72_0", "e960bb0f76a530a78c50a36f9e4cbfc69c64dcf2162382a1d250afa7f8dca27b"},
 		"ghcr.io/opentofu/opentofu:1.11.5-minimal", "/usr/local/bin/tofu",
 	},
@@ -71,7 +70,7 @@ type Terraform struct {
 
 // Terraform supplies an engine and the provider for Vault. In mode Auto, the engine comes from the PATH, conda-forge
 // or, on Linux, its official image, and the provider from the engine's registry, if that responds, or conda-forge.
-// What these do not supply is compiled. Build compiles both, and Pull does not use conda-forge.
+// Build uses only conda-forge, and Pull does not use it.
 func (b *Builder) Terraform(ctx context.Context, mode Mode, name Engine) (Terraform, error) {
 	r, err := b.startWithoutSource(ctx)
 	if err != nil {
@@ -101,35 +100,45 @@ func (r *run) terraform(ctx context.Context, mode Mode, name Engine, registry bo
 		out.Path = program.file("bin", string(name))
 	}
 	if !registry {
-		mirror, err := r.condaOr(ctx, mode, condaMirror(condaProvider), providerMirror(vaultProvider(r.root)))
-		if err != nil {
-			return Terraform{}, err
+		mirror := condaMirror(condaProvider)
+		if err := r.supply(ctx, mirror.String(), mirror); err != nil {
+			return Terraform{}, fmt.Errorf("supplying the provider for Vault without %s: %w", engines[name].registry, err)
 		}
 		out.Mirror = mirror.file(mirrorDir)
 	}
 	return out, nil
 }
 
-// engine makes the first that is available of conda-forge's build, the official image's program and a compiled one.
+// engine makes the first that is available of conda-forge's build and the official image's program.
 func (r *run) engine(ctx context.Context, mode Mode, name Engine) (*component, error) {
 	e := engines[name]
-	conda, fallback := e.condaComponent(name), e.component(r.root, name)
-	if child.HostIsLinux() && (mode != Auto || r.released(ctx, conda) != nil) {
+	conda, unavailable := e.condaComponent(name), errors.New("--images pull does not use it")
+	if mode != Pull {
+		unavailable = r.released(ctx, conda)
+	}
+	if unavailable == nil {
+		return conda, r.supply(ctx, conda.String(), conda)
+	}
+	if child.HostIsLinux() {
 		image := pulledFrom(r.registry, e.image)
-		if pulled, err := r.tryPull(ctx, mode, image); err != nil {
+		pulled, err := r.tryPull(ctx, mode, image)
+		if err != nil {
 			return nil, err
-		} else if pulled {
-			fallback = extracted(image, e.program)
+		}
+		if pulled {
+			program := extracted(image, e.program)
+			return program, r.supply(ctx, program.String(), program)
 		}
 	}
-	return r.condaOr(ctx, mode, conda, fallback)
+	return nil, fmt.Errorf("%s is not available from its image or from conda-forge (%w); "+
+		"except with --images build, you can install %[1]s %[3]s or later on the PATH", name, unavailable, oldestEngine)
 }
 
 // condaOr makes and returns conda-forge's build if the mode allows it and it is available, and the
 // fallback otherwise.
 func (r *run) condaOr(ctx context.Context, mode Mode, conda, fallback *component) (*component, error) {
 	chosen := fallback
-	if mode == Auto {
+	if mode != Pull {
 		switch err := simplifyError(r.released(ctx, conda)); {
 		case err == nil:
 			chosen = conda
@@ -138,10 +147,6 @@ func (r *run) condaOr(ctx context.Context, mode Mode, conda, fallback *component
 		default:
 			r.log.Info("using "+fallback.String()+" instead of conda-forge's build", "reason", err)
 		}
-	}
-	compiles := slices.ContainsFunc(closure(chosen), func(c *component) bool { return c.verb == compiling })
-	if compiles && r.cannotCompile != nil {
-		return nil, fmt.Errorf("no released build is available, and %s cannot be compiled: %w", chosen, r.cannotCompile)
 	}
 	return chosen, r.supply(ctx, chosen.String(), chosen)
 }
@@ -182,14 +187,6 @@ func versionOf(ctx context.Context, path string) (*version.Version, error) {
 		return nil, fmt.Errorf("reading its version: %w", err)
 	}
 	return version.ParseGeneric(toolOutput.Version)
-}
-
-// component compiles the engine as its publisher does, without the "dev" version suffix.
-func (e engine) component(root string, name Engine) *component {
-	return goBinary{
-		name: string(name), version: e.version, module: e.module, packages: []string{"tool"},
-		ldflags: "-X " + e.source + "/version.dev=no",
-	}.component(root)
 }
 
 // condaComponent is conda-forge's build of the engine.

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
 
 const (
@@ -43,7 +42,6 @@ type VaultSource string
 const (
 	OfficialImage VaultSource = "official image"
 	CondaForge    VaultSource = "conda-forge's build"
-	Compiled      VaultSource = "compiled from source"
 )
 
 // VaultBuild identifies one build of Vault.
@@ -59,18 +57,14 @@ func (b VaultBuild) Ref() string { return VaultImage(b.Version) }
 
 // String describes the build for reports, without its version.
 func (b VaultBuild) String() string {
-	switch b.Source {
-	case CondaForge:
+	if b.Source == CondaForge {
 		return string(b.Source) + " " + b.Package
-	case Compiled:
-		return string(b.Source) + " without " + builtWithout[VaultRef]
-	default:
-		return string(b.Source)
 	}
+	return string(b.Source)
 }
 
 // VaultImage is the name of Vault's image of a version.
-func VaultImage(version string) string { return withTag(VaultRef, version) }
+func VaultImage(version string) string { return withTag(DefaultVaultRef, version) }
 
 // releaseVersion is strict because a version becomes part of paths, image tags and package specs.
 var releaseVersion = regexp.MustCompile(`^(0|[1-9]\d{0,3})(\.(0|[1-9]\d{0,3})){2}$`)
@@ -84,8 +78,8 @@ func CheckVaultVersion(version string) error {
 }
 
 // Vault supplies the image of exactly this version of Vault; Set.Vault identifies the build. Pull uses the
-// official image and Build compiles Vault. Auto uses the first that is available of the official image,
-// conda-forge's build and a compiled one. If no build is available, the error wraps ErrVaultUnavailable.
+// official image, Build uses conda-forge's build, and Auto the first of those that is available. If none is, the error
+// wraps ErrVaultUnavailable.
 func (b *Builder) Vault(ctx context.Context, mode Mode, version string) (Set, error) {
 	if err := CheckVaultVersion(version); err != nil {
 		return Set{}, err
@@ -127,15 +121,15 @@ func (r *run) vaultProgram(ctx context.Context, mode Mode, version string) (Imag
 
 // vaultSources are the sources that each mode allows.
 var vaultSources = map[Mode][]VaultSource{
-	"":    {OfficialImage, CondaForge, Compiled},
-	Auto:  {OfficialImage, CondaForge, Compiled},
+	"":    {OfficialImage, CondaForge},
+	Auto:  {OfficialImage, CondaForge},
 	Pull:  {OfficialImage},
-	Build: {Compiled},
+	Build: {CondaForge},
 }
 
 func (r *run) vault(ctx context.Context, mode Mode, version string) (Set, error) {
 	if r.pullOnly && mode != Build {
-		mode = Pull // the other sources supply only the program, without a base image
+		mode = Pull // conda-forge supplies only the program, without a base image
 	}
 	p, build, err := r.findVault(ctx, mode, version)
 	if err != nil {
@@ -164,26 +158,32 @@ func (r *run) findVault(ctx context.Context, mode Mode, version string) (*plan, 
 		r.log.Debug("a source does not supply this version of Vault", "source", source, "version", version, "reason", err)
 		reasons = append(reasons, fmt.Sprintf("%s: %s", source, strings.Join(strings.Fields(err.Error()), " ")))
 	}
-	return nil, VaultBuild{}, fmt.Errorf("version %s of Vault is %w (%s). --images auto supplies any release if its registry is reachable; %s and conda-forge's other versions if micromamba, mamba or conda is installed; and %s compiled from source",
-		version, ErrVaultUnavailable, strings.Join(reasons, "; "), strings.Join(slices.Sorted(maps.Keys(condaPins)), ", "), strings.Join(compiledVaults(), ", "))
+	return nil, VaultBuild{}, fmt.Errorf("version %s of Vault is %w (%s). --images auto supplies any release if its "+
+		"registry is reachable, and %s and conda-forge's other versions if micromamba, mamba or conda is installed",
+		version, ErrVaultUnavailable, strings.Join(reasons, "; "), strings.Join(slices.Sorted(maps.Keys(condaPins)), ", "))
 }
 
 // fetchVault downloads a version from a source and returns the plan that completes its image.
 func (r *run) fetchVault(ctx context.Context, mode Mode, source VaultSource, version string) (*plan, VaultBuild, error) {
-	build := VaultBuild{Version: version, Source: source}
 	p, err := r.planVault(source, version)
-	if err != nil || source == Compiled {
-		return p, build, err
+	if err != nil {
+		return nil, VaultBuild{}, err
 	}
 	if source == OfficialImage {
-		return p, build, r.pullImage(ctx, mode, p.load[0])
+		return p, VaultBuild{Version: version, Source: source}, r.pullImage(ctx, mode, p.load[0])
 	}
-	download := p.load[0].layers[len(p.load[0].layers)-1]
-	if err := r.download(ctx, download); err != nil {
-		return nil, build, err
-	}
-	build.Package, err = condaBuildString(download)
+	build, err := r.installVault(ctx, version)
 	return p, build, err
+}
+
+// installVault installs conda-forge's build of a version, unless it is cached.
+func (r *run) installVault(ctx context.Context, version string) (VaultBuild, error) {
+	program := condaVault(version)
+	if err := r.download(ctx, program); err != nil {
+		return VaultBuild{}, err
+	}
+	build, err := condaBuildString(program)
+	return VaultBuild{Version: version, Source: CondaForge, Package: build}, err
 }
 
 // download makes one component on its own, so that a missing version is reported before the rest of
@@ -199,43 +199,26 @@ func (r *run) download(ctx context.Context, c *component) error {
 // planVault plans the image of a version. Vault's own layer is the last one. Components have the version in
 // their names, because the cache keeps one entry for each name.
 func (r *run) planVault(source VaultSource, version string) (*plan, error) {
-	own := "vault-" + version
 	var image spec
-	switch c := newCatalogue(r.root); {
+	switch {
 	case source == OfficialImage:
 		image = r.pulledVault(version)
-	case source == CondaForge && version == KindVault:
+	case version == KindVault:
 		// A query would delay every run without a registry, and a later build would be used without a pinned checksum.
 		return nil, fmt.Errorf("its newest known version is %s", CondaVault)
-	case source == CondaForge:
-		image = c.condaImage(version)
-	case version == VaultVersion:
-		image = c.compiledVaultImage(version, c.vault)
-	case slices.Contains(compiledVaults(), version):
-		image = c.compiledVaultImage(version, goBinary{
-			name: own, usual: 100 * time.Second, version: version, module: "vault", other: earlierVaults[version],
-			install: map[string]string{own: "/bin/vault"},
-		}.component(r.root))
 	default:
-		return nil, fmt.Errorf("only %s can be compiled", strings.Join(compiledVaults(), " and "))
+		image = newCatalogue(r.root).condaImage(version)
 	}
-	return r.planArchive("Vault "+version, own+"-archive", image)
+	return r.planArchive("Vault "+version, "vault-"+version+"-archive", image)
 }
 
 // VaultsWithoutRegistry returns the versions of Vault that a mode is known to supply on this machine without a registry.
-func VaultsWithoutRegistry(mode Mode) (versions []string) {
-	if slices.Contains(vaultSources[mode], CondaForge) && condaClient() != "" {
-		versions = slices.Sorted(maps.Keys(condaPins))
+func VaultsWithoutRegistry(mode Mode) []string {
+	if !slices.Contains(vaultSources[mode], CondaForge) || condaClient() == "" {
+		return nil
 	}
-	if slices.Contains(vaultSources[mode], Compiled) {
-		versions = append(versions, compiledVaults()...)
-	}
-	slices.Sort(versions)
-	return versions
+	return slices.Sorted(maps.Keys(condaPins))
 }
-
-// compiledVaults are the versions that can be compiled from source.
-func compiledVaults() []string { return append(slices.Sorted(maps.Keys(earlierVaults)), VaultVersion) }
 
 // condaPins are the versions of Vault that the project tests.
 var condaPins = map[string]condaPackage{
@@ -247,7 +230,7 @@ var condaPins = map[string]condaPackage{
 // condaVault is the layer with conda-forge's build of a version of Vault.
 func condaVault(version string) *component {
 	p, pinned := condaPins[version]
-	if !pinned || !condaPinned {
+	if !pinned {
 		p = condaPackage{name: "vault", version: version}
 	}
 	return condaProgram(p, "/bin/vault")

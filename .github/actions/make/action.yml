@@ -25,7 +25,7 @@ runs:
       uses: ./.github/actions/go
       with:
         cache: ${{ inputs.cache }}
-    # Released builds from conda-forge save compiling the programs that the tests require.
+    # IMAGES=build and the tests with other versions of Vault take their programs from conda-forge.
     - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none

@@ -103,11 +103,7 @@ func Push(ctx context.Context, o Options) (Lock, error) {
 	}
 	if err == nil && len(refs) > 0 {
 		err = o.Builder.Publish(ctx, o.Mode, refs, o.Archs, func(made map[string][]images.Variant) error {
-			refs, err := o.withFallback(refs, made)
-			if err != nil {
-				return err
-			}
-			refs, err = o.withFallbackTraefik(refs, made)
+			refs, err := o.withSubstitutes(refs, made)
 			if err != nil {
 				return err
 			}
@@ -122,36 +118,25 @@ func Push(ctx context.Context, o Options) (Lock, error) {
 	return lock, err
 }
 
-// withFallback replaces the default Vault among refs if the builder made another version instead. That
-// one is pushed under its own tag.
-func (o Options) withFallback(refs []string, made map[string][]images.Variant) ([]string, error) {
-	version := images.VaultVersion
-	if made[images.PortableVaultRef] != nil {
-		version = images.PortableVault
+// withSubstitutes replaces each of refs for which the builder made a substitute. That is pushed under its own tag.
+func (o Options) withSubstitutes(refs []string, made map[string][]images.Variant) (pushed []string, _ error) {
+	var notices strings.Builder
+	for _, ref := range refs {
+		if ref == images.KindVaultRef && made[images.PortableVaultRef] != nil {
+			continue // only its registry has it
+		}
+		substitute := images.Substitutes[ref]
+		if made[substitute] != nil {
+			fmt.Fprintf(&notices, "--images build replaces %s with a local build of %s, which lacks security fixes: "+
+				"deploy it with the lock file as digests\n", kube.OfficialName(ref), kube.OfficialName(substitute))
+			ref = substitute
+		}
+		if !slices.Contains(pushed, ref) {
+			pushed = append(pushed, ref)
+		}
 	}
-	fallback := images.VaultImage(version)
-	if !slices.Contains(refs, images.DefaultVaultRef) || made[images.DefaultVaultRef] != nil || made[fallback] == nil {
-		return refs, nil
-	}
-	others := slices.DeleteFunc(slices.Clone(refs), func(ref string) bool {
-		return ref == images.DefaultVaultRef || ref == images.KindVaultRef || ref == fallback
-	})
-	_, err := fmt.Fprintf(o.Out, "--images build replaces Vault %s with a local build of Vault %s: deploy it with the lock file as digests, or with --vault-version %[2]s\n",
-		images.DefaultVault, version)
-	return append([]string{fallback}, others...), err
-}
-
-// withFallbackTraefik is like withFallback for the ingress.
-func (o Options) withFallbackTraefik(refs []string, made map[string][]images.Variant) ([]string, error) {
-	if !slices.Contains(refs, images.DefaultTraefikRef) || made[images.TraefikRef] == nil {
-		return refs, nil
-	}
-	others := slices.DeleteFunc(slices.Clone(refs), func(ref string) bool {
-		return ref == images.DefaultTraefikRef || ref == images.TraefikRef
-	})
-	_, err := fmt.Fprintf(o.Out, "--images build replaces Traefik %s with a local build without its security fixes, as %s: "+
-		"deploy it with the lock file as digests\n", images.DefaultTraefik, images.TraefikVersion)
-	return append(others, images.TraefikRef), err
+	_, err := io.WriteString(o.Out, notices.String())
+	return pushed, err
 }
 
 // chosen returns the references of the images to push.
@@ -161,7 +146,7 @@ func (o Options) chosen() (refs []string, err error) {
 		name, _ := kube.SplitTag(official)
 		wanted := len(o.Only) == 0 && (!p.Kind || o.Kind) && !p.Optional
 		// These have the same names as the default Vault and Traefik.
-		forKind := slices.Contains([]string{images.VaultRef, images.KindVaultRef, images.TraefikRef}, p.Ref)
+		forKind := slices.Contains([]string{images.KindVaultRef, images.TraefikRef}, p.Ref)
 		for _, glob := range o.Only {
 			match, err := path.Match(glob, name)
 			if err != nil {

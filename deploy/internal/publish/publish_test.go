@@ -240,7 +240,7 @@ func TestOnly(t *testing.T) {
 	if slices.Contains(all, "docker.io/library/traefik:v3.6.12") {
 		t.Error("the optional Traefik is pushed by default")
 	}
-	if more, _ := (Options{Kind: true}).chosen(); len(more) != len(all)+5 {
+	if more, _ := (Options{Kind: true}).chosen(); len(more) != len(all)+4 {
 		t.Errorf("a kind cluster adds %d images to %d", len(more)-len(all), len(all))
 	}
 }
@@ -253,13 +253,19 @@ func closed(t *testing.T) string {
 	return strings.TrimPrefix(server.URL, "http://")
 }
 
-func TestTheCompiledVaultIsPushedUnderItsOwnTag(t *testing.T) {
+func TestABuiltVaultIsPushedUnderItsOwnTag(t *testing.T) {
 	refs := []string{images.DefaultVaultRef, images.ProberRef}
-	for made, want := range map[string]string{images.ProberRef: images.DefaultVaultRef, images.DefaultVaultRef: images.DefaultVaultRef, images.VaultRef: images.VaultRef, images.PortableVaultRef: images.PortableVaultRef} {
+	for made, want := range map[string]string{
+		images.ProberRef: images.DefaultVaultRef, images.DefaultVaultRef: images.DefaultVaultRef,
+		images.PortableVaultRef: images.PortableVaultRef,
+	} {
 		var out strings.Builder
-		got, err := Options{Out: &out}.withFallback(refs, map[string][]images.Variant{made: {{Arch: "amd64"}}})
-		if err != nil || len(got) != 2 || got[0] != want || strings.Contains(out.String(), "--vault-version 1.21.1") != (want == images.VaultRef) {
-			t.Errorf("with %s made: %v (%v), and it printed %q", made, got, err, out.String())
+		got, err := Options{Out: &out}.withSubstitutes(refs, map[string][]images.Variant{made: {{Arch: "amd64"}}})
+		if err != nil || !slices.Equal(got, []string{want, images.ProberRef}) {
+			t.Errorf("with %s made: %v (%v)", made, got, err)
+		}
+		if strings.Contains(out.String(), "vault:1.21.4") != (want == images.PortableVaultRef) {
+			t.Errorf("with %s made, it printed %q", made, out.String())
 		}
 	}
 }
@@ -267,7 +273,7 @@ func TestTheCompiledVaultIsPushedUnderItsOwnTag(t *testing.T) {
 func TestABuiltTraefikIsPushedUnderItsOwnTag(t *testing.T) {
 	for made, want := range map[string]string{images.ProberRef: images.DefaultTraefikRef, images.TraefikRef: images.TraefikRef} {
 		var out strings.Builder
-		got, err := Options{Out: &out}.withFallbackTraefik([]string{images.DefaultTraefikRef}, map[string][]images.Variant{made: {{}}})
+		got, err := Options{Out: &out}.withSubstitutes([]string{images.DefaultTraefikRef}, map[string][]images.Variant{made: {{}}})
 		if err != nil || !slices.Equal(got, []string{want}) {
 			t.Errorf("with %s made: %v (%v)", made, got, err)
 		}

@@ -23,7 +23,7 @@ func TestImagesList(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, want := range map[string]string{
 		"images list": images.DefaultVaultRef + " ",
-		"images list -registry registry.test/vaults": "registry.test/vaults/hashicorp/vault:" + images.VaultVersion + " ",
+		"images list -registry registry.test/vaults": "registry.test/vaults/hashicorp/vault:" + images.KindVault + " ",
 		"-registry registry.test images list":        "registry.test/chaos-mesh/chaos-daemon:",
 	} {
 		var out strings.Builder
