@@ -49,7 +49,7 @@ PROGRESS := fixtures/setup/progress
 # Selects the Vault by target file or by namespace.
 WHICH = $(if $(TARGET),--target $(abspath $(TARGET)),--namespace $(NAMESPACE))
 # CI jobs often export VAULT_VERSION for other tools, which must not stop a run on their own cluster.
-INHERITED_VERSION = $(and $(filter environment,$(origin VAULT_VERSION)),$(findstring -kubeconfig,$(ARGS))$(findstring -context,$(ARGS)))
+INHERITED_VERSION = $(and $(filter environment,$(origin VAULT_VERSION)),$(findstring --kubeconfig,$(ARGS))$(findstring --context,$(ARGS)))
 # The default profile is only for kind. The program requires a choice in any other cluster.
 WITH_PROFILE = $(if $(filter file,$(origin PROFILE)),,--profile $(PROFILE))
 WITH_SEAL = $(if $(SEAL),--seal $(SEAL))

@@ -24,7 +24,7 @@ type Published struct {
 	For string
 	// Own is true if the image is built from the project's sources. All others have an upstream registry.
 	Own bool
-	// Kind is true if only `vaultproof up -images pull` uses the image, and the user's clusters do not.
+	// Kind is true if only `vaultproof up --images pull` uses the image, and the user's clusters do not.
 	Kind bool
 	// Optional is true if few clusters use the image, so that it is pushed only if the user names it with its tag.
 	Optional bool

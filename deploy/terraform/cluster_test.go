@@ -146,16 +146,16 @@ const (
 var (
 	enables    = "gcloud services enable cloudresourcemanager.googleapis.com compute.googleapis.com container.googleapis.com secretmanager.googleapis.com --project my-project"
 	reaches    = "gcloud container clusters get-credentials vault --location europe-west1 --project my-project --dns-endpoint"
-	removes    = "vaultproof remove -kubeconfig DIR/out/my-project/kubeconfig -context gke_my-project_europe-west1_vault -data -confirm vault"
+	removes    = "vaultproof remove --kubeconfig DIR/out/my-project/kubeconfig --context gke_my-project_europe-west1_vault --data --confirm vault"
 	forgets    = "gcloud secrets delete vault-init-claim --project my-project --quiet"
 	deployment = []string{
 		"terraform[my-project] apply" + sure,
 		reaches,
 		"gcloud auth configure-docker r-docker.pkg.dev --quiet",
-		"vaultproof images push -arch amd64 -lock DIR/out/my-project/images.yaml r-docker.pkg.dev/p/vault",
+		"vaultproof images push --arch amd64 --lock DIR/out/my-project/images.yaml r-docker.pkg.dev/p/vault",
 		"gcloud auth configure-docker r2-docker.pkg.dev --quiet",
-		"vaultproof images push -arch amd64 -lock DIR/out/my-project/images-r2.yaml r2-docker.pkg.dev/p/vault",
-		"vaultproof deploy -kubeconfig DIR/out/my-project/kubeconfig -context gke_my-project_europe-west1_vault -config DIR/out/my-project/stack.yaml",
+		"vaultproof images push --arch amd64 --lock DIR/out/my-project/images-r2.yaml r2-docker.pkg.dev/p/vault",
+		"vaultproof deploy --kubeconfig DIR/out/my-project/kubeconfig --context gke_my-project_europe-west1_vault --config DIR/out/my-project/stack.yaml",
 	}
 )
 

@@ -34,14 +34,13 @@ func TestReleasedManual(t *testing.T) {
 	}
 }
 
-// checkFlags passes each command's flags after the command, and then with one dash before it.
+// checkFlags passes each command's flags after the command, and then before it with separate values.
 func checkFlags(t *testing.T, file string) {
 	for _, line := range readLines(t, file) {
 		name, flags, _ := strings.Cut(line, ": ")
 		command := strings.Fields(name)
-		oneDash := strings.Fields(strings.ReplaceAll(flags, "--", "-"))
 		var separate []string
-		for _, word := range oneDash {
+		for word := range strings.FieldsSeq(flags) {
 			separate = append(separate, strings.SplitN(word, "=", 2)...)
 		}
 		for _, args := range [][]string{slices.Concat(command, strings.Fields(flags)), slices.Concat(separate, command)} {

@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -9,102 +12,73 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// argument is a flag on the command line.
-type argument struct {
-	name, value string
-	hasValue    bool
-}
+// oneDash matches what pflag would read as a short flag with its value, such as -no-secrets as -n o-secrets.
+var oneDash = regexp.MustCompile(`^-[a-z][\w-]+`)
 
-// normalize rewrites a command line to the form "COMMAND... --flag=value... -- ARG...". A flag may take one dash,
-// and pflag would read -namespace as -n amespace.
-func normalize(root *cobra.Command, args []string) ([]string, error) {
-	cmd := root
-	var path, positional []string
-	var flags []argument
-	for len(args) > 0 {
-		word := args[0]
-		args = args[1:]
-		switch {
-		case word == "--" && len(args) == 0:
-			continue
-		case word == "--":
-			word, args = args[0], args[1:]
-		case len(word) > 1 && word[0] == '-':
-			arg, rest, err := readFlag(cmd, word, args)
-			if err != nil {
-				return nil, err
-			}
-			flags, args = append(flags, arg), rest
-			continue
-		}
-		switch {
-		case cmd.Name() == pauseDuringName: // the rest belongs to another program
-			positional, args = append([]string{word}, args...), nil
-		case !cmd.HasSubCommands():
-			positional = append(positional, word)
-		case child(cmd, word) == nil:
-			return nil, usageErrorf("unknown command %q for %q%s", word, cmd.CommandPath(), commandHint(cmd, word))
-		default:
-			cmd, path = child(cmd, word), append(path, word)
-		}
-	}
-	for i, arg := range flags {
-		f := lookupFlag(cmd, arg.name)
-		switch {
-		case f == nil:
-			return nil, unknownFlag(cmd, arg.name)
-		case dropsAFile(f, arg, flags[:i]):
-			return nil, usageErrorf("--%s takes one file, but was given twice: combine the files", f.Name)
-		case arg.hasValue:
-			path = append(path, "--"+f.Name+"="+arg.value)
-		default:
-			path = append(path, "--"+f.Name)
-		}
-	}
-	return slices.Concat(path, []string{"--"}, positional), nil
-}
-
-// dropsAFile reports whether arg would replace the file of an earlier argument.
-func dropsAFile(f *pflag.Flag, arg argument, earlier []argument) bool {
-	_, repeatable := f.Value.(pflag.SliceValue)
-	isFile := slices.Contains([]string{"accepted", "budgets", "changes", "keys-file", "profiles", "target"}, f.Name)
-	return isFile && !repeatable && slices.ContainsFunc(earlier, func(other argument) bool {
-		return other.name == arg.name && other.value != "" && other.value != arg.value
-	})
-}
-
-// readFlag reads the flag in word, and takes its value from rest if it requires one.
-func readFlag(cmd *cobra.Command, word string, rest []string) (arg argument, _ []string, _ error) {
-	arg.name, arg.value, arg.hasValue = strings.Cut(strings.TrimPrefix(word[1:], "-"), "=")
-	// A flag may precede the command that defines it.
-	var f *pflag.Flag
-	for _, candidate := range allCommands(cmd) {
-		f = lookupFlag(candidate, arg.name)
-		if f != nil {
+// commandFirst moves the command before its flags, and refuses the mistakes that cobra would accept.
+func commandFirst(args []string) ([]string, error) {
+	for _, word := range args {
+		if word == "--" || word == pauseDuringName {
 			break
 		}
+		if name := oneDash.FindString(word); name != "" && word != "-o"+string(formatJSON) {
+			return nil, usageErrorf("invalid flag %s: a flag of several letters takes two dashes, as in -%[1]s", name)
+		}
 	}
-	switch {
-	case f == nil && word == "-o"+string(formatJSON): // kubectl's spelling; any other attached value is more likely a typo
-		return argument{"o", string(formatJSON), true}, rest, nil
-	case f == nil:
-		return arg, nil, unknownFlag(cmd, arg.name)
-	case arg.hasValue || f.NoOptDefVal != "":
-		return arg, rest, nil
-	case len(rest) == 0:
-		return arg, nil, usageErrorf("--%s requires a value%s", f.Name, seeHelp(cmd))
+	cmd, rest, err := searchTree().Find(args)
+	if err != nil {
+		return nil, err
 	}
-	return argument{arg.name, rest[0], true}, rest[1:], nil
+	err = cmd.Flags().ParseAll(rest, givenFiles{}.add)
+	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 {
+		word := cmd.Flags().Arg(0)
+		return nil, usageErrorf("unknown command %q for %q%s", word, cmd.CommandPath(), commandHint(cmd, word))
+	}
+	if err != nil {
+		return nil, flagError(cmd, err)
+	}
+	return append(strings.Fields(cmd.CommandPath())[1:], rest...), nil
 }
 
-// lookupFlag finds a flag that cmd accepts by its name or its shorthand.
-func lookupFlag(cmd *cobra.Command, name string) *pflag.Flag {
-	cmd.InitDefaultHelpFlag() // also merges the inherited flags into cmd.Flags()
-	f := cmd.Flags().Lookup(name)
-	if f == nil && len(name) == 1 {
-		f = cmd.Flags().ShorthandLookup(name)
+// searchTree returns a command tree in which each command also has the flags of those below it. Without them, cobra
+// takes the command in "--yes certify" for the flag's value.
+func searchTree() *cobra.Command {
+	root := newCall(io.Discard, io.Discard).commandTree()
+	for _, parent := range allCommands(root) {
+		parent.InitDefaultHelpFlag() // also merges the inherited flags into Flags
+		for _, cmd := range allCommands(parent)[1:] {
+			parent.Flags().AddFlagSet(cmd.Flags())
+		}
 	}
-	return f
+	return root
+}
+
+// givenFiles has the last value of each flag that takes one file.
+type givenFiles map[string]string
+
+// add refuses a value that would replace an earlier file.
+func (files givenFiles) add(f *pflag.Flag, value string) error {
+	_, repeatable := f.Value.(pflag.SliceValue)
+	isFile := slices.Contains([]string{"accepted", "budgets", "changes", "keys-file", "profiles", "target"}, f.Name)
+	if !isFile || repeatable {
+		return nil
+	}
+	if earlier := files[f.Name]; earlier != "" && earlier != value {
+		return fmt.Errorf("--%s takes one file, but was given twice: combine the files", f.Name)
+	}
+	files[f.Name] = value
+	return nil
+}
+
+// flagError turns an error of pflag into one that suggests what to do.
+func flagError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		return unknownFlag(cmd, unknown.GetSpecifiedName())
+	}
+	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
+		return usageErrorf("--%s requires a value%s", missing.GetFlag().Name, seeHelp(cmd))
+	}
+	return usageErrorf("%v%s", err, seeHelp(cmd))
 }
 
 func unknownFlag(cmd *cobra.Command, name string) error {

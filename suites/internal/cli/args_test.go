@@ -17,7 +17,7 @@ func dispatch(args []string) (reached *cobra.Command, arguments []string, err er
 			return nil
 		}
 	}
-	if args, err = normalize(root, args); err == nil {
+	if args, err = commandFirst(args); err == nil {
 		root.SetArgs(args)
 		err = root.Execute()
 	}
@@ -26,15 +26,16 @@ func dispatch(args []string) (reached *cobra.Command, arguments []string, err er
 
 func TestArgumentsThatLookLikeFlags(t *testing.T) {
 	for line, want := range map[string]struct{ command, namespace, arguments string }{
-		"describe -namespace -kubeconfig":          {"describe", "-kubeconfig", ""},
-		"-namespace up describe":                   {"describe", "up", ""},
-		"-namespace -- describe":                   {"describe", "--", ""},
+		"describe --namespace --kubeconfig":        {"describe", "--kubeconfig", ""},
+		"--namespace up describe":                  {"describe", "up", ""},
+		"--namespace -- describe":                  {"describe", "--", ""},
 		"describe -n a":                            {"describe", "a", ""},
-		"-n=a describe --v":                        {"describe", "a", ""},
-		"-- describe -n a":                         {"describe", "a", ""},
+		"-n=a describe -v -ojson":                  {"describe", "a", ""},
+		"--yes -n a certify":                       {"certify", "a", ""},
+		"--force upgrade --dry-run run":            {"run", "", ""},
 		"rejudge -- -run":                          {"rejudge", "", "-run"},
 		"pause-during go test -v -h -- -cluster x": {"pause-during", "", "go test -v -h -- -cluster x"},
-		"pause-during -v -- -x -namespace a":       {"pause-during", "", "-x -namespace a"},
+		"pause-during -v -- -x --namespace a":      {"pause-during", "", "-x --namespace a"},
 	} {
 		cmd, arguments, err := dispatch(strings.Fields(line))
 		if err != nil || cmd == nil {
@@ -54,7 +55,7 @@ func TestArgumentsThatLookLikeFlags(t *testing.T) {
 func TestEveryCommandAcceptsTheFlagsOfTheEnvironment(t *testing.T) {
 	for _, cmd := range allCommands(newCall(io.Discard, io.Discard).commandTree())[1:] {
 		for _, name := range []string{"artifacts", "cluster", "images", "registry", "verbose"} {
-			if lookupFlag(cmd, name) == nil {
+			if cmd.Flag(name) == nil {
 				t.Errorf("%s does not accept --%s", commandName(cmd), name)
 			}
 		}

@@ -32,21 +32,21 @@ func TestPlan(t *testing.T) {
 		namespace, cluster string
 		tenants            bool
 	}{
-		"":                                  {"vault", "vp", true},
-		"-profile smoke":                    {"vault", "vp", false},
-		"-profile vault":                    {"vault", "vp", false},
-		"-profile tenancy":                  {"vault", "vp", true},
-		"-run-checks TLS-*":                 {"vault", "vp", false},
-		"-profile smoke -run-checks TEN-01": {"vault", "vp", true},
-		"-namespace vault-plain":            {"vault-plain", "vp", false},
-		"-target " + file:                   {"", "vp", false},
-		"-tenant-kubeconfig " + file:        {"vault", "vp", false},
-		"-kubeconfig " + file + " -run-checks TLS-0*":              {"", "", false},
-		"-kubeconfig " + file + " -list":                           {"", "", false},
-		"-kubeconfig " + file + " -yes -tenant-kubeconfig " + file: {"", "", false},
-		"-kubeconfig " + file + " -profile any -context a":         {"", "", false},
-		"-profile any -context a":                                  {"", "", false},
-		"-cluster-name production":                                 {"vault", "production", true},
+		"":                                    {"vault", "vp", true},
+		"--profile smoke":                     {"vault", "vp", false},
+		"--profile vault":                     {"vault", "vp", false},
+		"--profile tenancy":                   {"vault", "vp", true},
+		"--run-checks TLS-*":                  {"vault", "vp", false},
+		"--profile smoke --run-checks TEN-01": {"vault", "vp", true},
+		"--namespace vault-plain":             {"vault-plain", "vp", false},
+		"--target " + file:                    {"", "vp", false},
+		"--tenant-kubeconfig " + file:         {"vault", "vp", false},
+		"--kubeconfig " + file + " --run-checks TLS-0*":               {"", "", false},
+		"--kubeconfig " + file + " --list":                            {"", "", false},
+		"--kubeconfig " + file + " --yes --tenant-kubeconfig " + file: {"", "", false},
+		"--kubeconfig " + file + " --profile any --context a":         {"", "", false},
+		"--profile any --context a":                                   {"", "", false},
+		"--cluster-name production":                                   {"vault", "production", true},
 	} {
 		opts, n, err := planOf(t, args)
 		if err != nil || opts.Namespace != want.namespace || opts.ClusterName != want.cluster || n.Tenants != want.tenants {
@@ -63,19 +63,19 @@ func TestInvalidFlagsAreReportedFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	for args, want := range map[string]string{
-		"-kubeconfig " + kubeconfig:  "run `vaultproof audit` (read-only)",
-		"-profile smok":              `unknown profile "smok"`,
-		"-run-checks NO-*":           "no check matches",
-		"-seed x":                    `invalid --seed "x": must be a non-negative integer`,
-		"-trials -1":                 `invalid --trials "-1": must be a non-negative integer, such as 3`,
-		"-budgets /absent":           "cannot read the budgets file: open /absent",
-		"-baseline /absent":          "/absent",
-		"-target /absent":            "cannot read the target file: open /absent",
-		"-kubeconfig /absent":        "-kubeconfig",
-		"-tenant-kubeconfig /absent": "-tenant-kubeconfig",
-		"-terraform /absent":         "-terraform",
-		"-walk 10s":                  "invalid --walk",
-		"--dry-run -o json":          "prints only text",
+		"--kubeconfig " + kubeconfig:  "run `vaultproof audit` (read-only)",
+		"--profile smok":              `unknown profile "smok"`,
+		"--run-checks NO-*":           "no check matches",
+		"--seed x":                    `invalid --seed "x": must be a non-negative integer`,
+		"--trials -1":                 `invalid --trials "-1": must be a non-negative integer, such as 3`,
+		"--budgets /absent":           "cannot read the budgets file: open /absent",
+		"--baseline /absent":          "/absent",
+		"--target /absent":            "cannot read the target file: open /absent",
+		"--kubeconfig /absent":        "--kubeconfig",
+		"--tenant-kubeconfig /absent": "--tenant-kubeconfig",
+		"--terraform /absent":         "--terraform",
+		"--walk 10s":                  "invalid --walk",
+		"--dry-run -o json":           "prints only text",
 	} {
 		if _, _, err := execute(t, strings.Fields("certify "+args)...); ExitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", args, err, want)
@@ -85,7 +85,7 @@ func TestInvalidFlagsAreReportedFirst(t *testing.T) {
 
 func TestList(t *testing.T) {
 	isolate(t)
-	out, log, err := execute(t, "certify", "-list", "-run-checks", "TLS-01")
+	out, log, err := execute(t, "certify", "--list", "--run-checks", "TLS-01")
 	if err != nil || !strings.Contains(out, "TLS-01") || strings.Contains(out, "TLS-02") || !strings.Contains(log, "Checks: 1 ") {
 		t.Errorf("it printed %q and %q (%v)", out, log, err)
 	}
@@ -115,7 +115,7 @@ func TestForbiddenClusterIsAnInfrastructureFailure(t *testing.T) {
 	isolate(t)
 	t.Setenv("KUBECONFIG", kubeconfig)
 	artifacts := t.TempDir()
-	out, _, err := execute(t, "certify", "--context", "a", "-profile", "smoke", "--artifacts", artifacts, "-ojson")
+	out, _, err := execute(t, "certify", "--context", "a", "--profile", "smoke", "--artifacts", artifacts, "-ojson")
 	var printed report.Report
 	if err := json.Unmarshal([]byte(out), &printed); err != nil || printed.Verdict != report.Infrastructure || printed.Target.Cluster != api.URL {
 		t.Errorf("standard output is not the report (%v):\n%s", err, out)
@@ -130,11 +130,11 @@ func TestForbiddenClusterIsAnInfrastructureFailure(t *testing.T) {
 
 func TestOnlyTheNeededImagesAreBuilt(t *testing.T) {
 	for args, want := range map[string]images.Parts{
-		"":                    0,
-		"-profile smoke":      images.ChaosMesh | images.Lab,
-		"-profile failover":   images.Lab,
-		"-run-checks BOOT-03": images.ChaosMesh,
-		"-run-checks TEN-10":  images.ChaosMesh,
+		"":                     0,
+		"--profile smoke":      images.ChaosMesh | images.Lab,
+		"--profile failover":   images.Lab,
+		"--run-checks BOOT-03": images.ChaosMesh,
+		"--run-checks TEN-10":  images.ChaosMesh,
 	} {
 		if _, n, err := planOf(t, args); err != nil || n.Unused != want {
 			t.Errorf("%q: unused parts %b (%v), want %b", args, n.Unused, err, want)

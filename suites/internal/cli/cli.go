@@ -76,7 +76,8 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	c := newCall(stdout, stderr)
 	root := c.commandTree()
 	if len(args) == 0 || !strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
-		if args, err = normalize(root, args); err != nil {
+		args, err = commandFirst(args)
+		if err != nil {
 			return err
 		}
 	}

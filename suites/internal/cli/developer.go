@@ -39,7 +39,7 @@ func (c *Call) developerCommands() []*cobra.Command {
 const pauseDuringName = "pause-during"
 
 func (c *Call) pauseDuringCommand() *cobra.Command {
-	return c.use(&cobra.Command{
+	cmd := &cobra.Command{
 		Use:     pauseDuringName + " PROGRAM [ARGUMENT...]",
 		Short:   "Run a program while the kind clusters are paused, and exit with its exit code",
 		Example: "  vaultproof pause-during make unit",
@@ -50,7 +50,9 @@ func (c *Call) pauseDuringCommand() *cobra.Command {
 			return nil
 		},
 		RunE: c.action(c.pauseDuring),
-	}, "cluster")
+	}
+	cmd.Flags().SetInterspersed(false) // the rest belongs to the program
+	return c.use(cmd, "cluster")
 }
 
 func (c *Call) pauseDuring(ctx context.Context) error {

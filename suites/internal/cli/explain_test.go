@@ -41,7 +41,7 @@ func TestHelpVersionAndCompletion(t *testing.T) {
 		"version":                             "vaultproof " + images.OwnVersion,
 		"--version":                           "vaultproof " + images.OwnVersion,
 		"version -o json":                     `"version": "` + images.OwnVersion,
-		"-help":                               "Test a Vault:",
+		"--help":                              "Test a Vault:",
 		"help upgrade run":                    "--snapshot",
 		"completion bash":                     "bash completion",
 		"__complete cert":                     "certify\t",

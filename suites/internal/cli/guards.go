@@ -91,7 +91,7 @@ func (c *Call) checkKindFlags() error {
 var (
 	manifestOnlyFlags = []string{"allow-privileged", "keep-sandbox", "base", "chart", "release"}
 	notManifestFlags  = strings.Fields(`target token-file token-from-env custody-endpoint custody-admin kind-cluster tenant-kubeconfig
-		seal to from-snapshot allow-seal-access seal-secret seal-address test-command require-keys`)
+		seal to from-snapshot allow-seal-access seal-secret seal-address test-command`)
 )
 
 // checkManifestFlags refuses to run manifests anywhere but on the kind cluster.

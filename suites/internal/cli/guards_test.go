@@ -51,7 +51,7 @@ func applyGuards(args []string) error {
 	for _, cmd := range allCommands(root) {
 		cmd.RunE = c.readFlags
 	}
-	args, err := normalize(root, args)
+	args, err := commandFirst(args)
 	if err != nil {
 		return err
 	}
@@ -61,15 +61,15 @@ func applyGuards(args []string) error {
 
 func TestClusterDoesNotSelectAContext(t *testing.T) {
 	kubeconfig, requests := mockCluster(t)
-	for _, command := range []string{"certify", "clean", "deploy", "describe", "leakscan", "recover", "remove", "upgrade check -to 2.0.4", "upgrade run -to 2.0.4"} {
+	for _, command := range []string{"certify", "clean", "deploy", "describe", "leakscan", "recover", "remove", "upgrade check --to 2.0.4", "upgrade run --to 2.0.4"} {
 		args := append(strings.Fields(command), "--cluster", "staging", "--kubeconfig", kubeconfig, "--artifacts", t.TempDir())
 		err := applyGuards(args)
 		if ExitCode(err) != 2 || !strings.Contains(err.Error(), "--context") || !strings.Contains(err.Error(), `"prod"`) || requests.Load() > 0 {
 			t.Errorf("%s: %v after %d requests", command, err, requests.Load())
 		}
 	}
-	for _, flags := range []string{"-cluster vaultproof", "-cluster prod", "-cluster eu", "-cluster staging -context staging", "-cluster ci -context kind-ci"} {
-		if err := applyGuards(append(strings.Fields(flags), "certify", "-kubeconfig", kubeconfig)); err != nil {
+	for _, flags := range []string{"--cluster vaultproof", "--cluster prod", "--cluster eu", "--cluster staging --context staging", "--cluster ci --context kind-ci"} {
+		if err := applyGuards(append(strings.Fields(flags), "certify", "--kubeconfig", kubeconfig)); err != nil {
 			t.Errorf("%s: %v", flags, err)
 		}
 	}

@@ -23,8 +23,8 @@ func TestImagesList(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, want := range map[string]string{
 		"images list": images.DefaultVaultRef + " ",
-		"images list -registry registry.test/vaults": "registry.test/vaults/hashicorp/vault:" + images.KindVault + " ",
-		"-registry registry.test images list":        "registry.test/chaos-mesh/chaos-daemon:",
+		"images list --registry registry.test/vaults": "registry.test/vaults/hashicorp/vault:" + images.KindVault + " ",
+		"--registry registry.test images list":        "registry.test/chaos-mesh/chaos-daemon:",
 	} {
 		var out strings.Builder
 		if err := Run(t.Context(), strings.Fields(args), &out, io.Discard); err != nil || !strings.Contains(out.String(), want) {
@@ -41,10 +41,10 @@ func TestInvalidImagesArguments(t *testing.T) {
 		"images pull":                                 `unknown command "pull"`,
 		"images list all":                             `unexpected argument "all"`,
 		"images push team/vault":                      "Docker Hub",
-		"images push registry.test -arch mips":        `"mips"`,
+		"images push registry.test --arch mips":       `"mips"`,
 		"images push https://registry.test":           "omit the URL scheme",
-		"images push registry.test -images forge":     "use auto, pull or build",
-		"images -registry team list":                  "-registry: ",
+		"images push registry.test --images forge":    "use auto, pull or build",
+		"images --registry team list":                 "--registry: ",
 		"images push registry.test --vault-version 2": "MAJOR.MINOR.PATCH",
 		"images push registry.test -unknown":          "unknown",
 	} {
@@ -61,7 +61,7 @@ func TestPushDoesNotOverwriteAnUnrelatedFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("left: alone\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	err := Run(t.Context(), []string{"images", "push", "localhost:1", "-lock", path}, io.Discard, io.Discard)
+	err := Run(t.Context(), []string{"images", "push", "localhost:1", "--lock", path}, io.Discard, io.Discard)
 	if text, readErr := os.ReadFile(path); ExitCode(err) != 2 || !strings.Contains(err.Error(), "yarn.lock") || readErr != nil || string(text) != "left: alone\n" {
 		t.Errorf("%v, and the file holds %q", err, text)
 	}

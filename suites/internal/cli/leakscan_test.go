@@ -68,9 +68,9 @@ func TestInvalidLeakscanArguments(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for want, args := range map[string][]string{
 		"run `vaultproof up`":     {"leakscan"},
-		"unknown flag --nonsense": {"-nonsense", "leakscan"},
+		"unknown flag --nonsense": {"--nonsense", "leakscan"},
 		"accepts only flags":      {"leakscan", "twice"},
-		"/nowhere cannot be used": {"-kubeconfig", "/nowhere", "leakscan"},
+		"/nowhere cannot be used": {"--kubeconfig", "/nowhere", "leakscan"},
 	} {
 		var out, log bytes.Buffer
 		err := Run(t.Context(), args, &out, &log)

@@ -72,7 +72,7 @@ func reference(root *cobra.Command) string {
 	section("Other commands", func(cmd *cobra.Command) bool { return cmd.GroupID == "" && !cmd.Hidden })
 	section("Commands for the kind cluster and for developers, not listed in `--help`", func(cmd *cobra.Command) bool { return cmd.Hidden })
 	return "# Command reference\n\n<!-- Generated from suites/internal/cli by `make docs`. Do not edit. -->\n\n" + root.Long +
-		"\n\nFlags may precede or follow the command, and take one dash or two. Every command accepts `--verbose` (`-v`) and `--help`.\n" +
+		"\n\nFlags may precede or follow the command. Every command accepts `--verbose` (`-v`) and `--help`.\n" +
 		"On a terminal, verdicts and statuses are colored unless `NO_COLOR` is set.\n" + index.String() + details.String()
 }
 

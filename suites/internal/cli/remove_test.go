@@ -40,7 +40,7 @@ func TestRemoveReportsAnEmptyNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if err := Run(t.Context(), []string{"remove", "-kubeconfig", kubeconfig, "-namespace", "vualt"}, &out, io.Discard); err != nil {
+	if err := Run(t.Context(), []string{"remove", "--kubeconfig", kubeconfig, "--namespace", "vualt"}, &out, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	if printedText := out.String(); strings.Contains(printedText, "was removed") || !strings.Contains(printedText, "Namespace vualt contains nothing that vaultproof deployed") {

@@ -40,6 +40,7 @@ func (c *Call) commandTree() *cobra.Command {
 
   # Restore a backup into a copy
   vaultproof drill nightly.snap --context production --keys-file unseal.keys`,
+		Args:          noArgs,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -59,7 +60,7 @@ func (c *Call) commandTree() *cobra.Command {
 		"{{.InheritedFlags.FlagUsages ", "{{flagUsages .InheritedFlags ",
 		"{{if .Runnable}}", "{{if and .Runnable .HasParent}}",
 	).Replace(root.UsageTemplate()))
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageErrorf("%v%s", err, seeHelp(cmd)) })
+	root.SetFlagErrorFunc(flagError)
 
 	addGroup(root, "Test a Vault:", c.auditCommand(), c.failoverCommand(), c.gateCommand(), c.drillCommand(),
 		c.lintCommand(), c.certifyCommand())
@@ -89,7 +90,7 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 func addHelpAndCompletion(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	child(root, "help").Args = func(_ *cobra.Command, topic []string) error {
-		_, err := normalize(root, topic)
+		_, err := commandFirst(topic)
 		return err
 	}
 	root.InitDefaultCompletionCmd()

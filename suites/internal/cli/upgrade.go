@@ -23,7 +23,6 @@ import (
 type upgradeCall struct {
 	*Call
 	check    upgrade.Options
-	json     bool
 	dryRun   bool // of upgrade run; the files of --junit and --evidence are left as they are
 	junit    string
 	signer   dsse.Signer // nil if the evidence is unsigned
@@ -65,7 +64,6 @@ func (u *upgradeCall) subcommand(cmd *cobra.Command, validate func() error, do f
 	})
 	cmd.Flags().StringVar(&u.check.To, "to", "", "`VERSION` or image to upgrade to, such as 2.0.4 (required)")
 	cmd.Flags().StringVar(&u.junit, "junit", "", "write the results as JUnit XML to `FILE`")
-	cmd.Flags().BoolVar(&u.json, "json", false, "same as --output json")
 	u.use(cmd, slices.Concat(clusterFlags, vaultFlags, tokenFlags)...)
 	return u.use(cmd, "cluster-name", "evidence", "key", "registry", "output")
 }
@@ -82,7 +80,6 @@ func (u *upgradeCall) readOptions() error {
 }
 
 func (u *upgradeCall) readOutputOptions() (err error) {
-	u.json = u.json || u.output == formatJSON
 	u.signer, err = evidence.Signer(u.options.Evidence, u.options.Key)
 	if err == nil && u.options.Evidence != "" && !u.dryRun {
 		err = evidence.Prepare(u.options.Evidence)
@@ -148,7 +145,7 @@ func (u *upgradeCall) onVault(ctx context.Context, do func(context.Context, *tar
 
 // printStep prints the result of a step as JSON, or else its summary.
 func (u *upgradeCall) printStep[T any](result T, summary func() *report.Report) error {
-	if u.json {
+	if u.output == formatJSON {
 		return printJSON(u.Out, result)
 	}
 	return u.printSummary(summary())
@@ -204,7 +201,7 @@ func withAnswerCode(answer upgrade.Answer, no, cannotTell error) error {
 }
 
 func (u *upgradeCall) printReport(r *report.Report) error {
-	if !u.json {
+	if u.output != formatJSON {
 		return u.printSummary(r)
 	}
 	saved, err := report.Load(filepath.Join(u.Artifacts, r.RunID)) // the file is sorted and redacted

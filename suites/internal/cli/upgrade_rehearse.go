@@ -93,8 +93,6 @@ and signatures that it issues are valid, and your Vault has no record of them.`,
 func (u *upgradeCall) addRehearsalFlags(cmd *cobra.Command, opts *rehearse.Options) (validate func() error) {
 	validateCopies := u.addCopyFlags(cmd, opts)
 	cmd.Flags().StringVar(&opts.Snapshot, fromSnapshotFlag, "", "restore the Raft snapshot in `FILE`, or - for standard input, instead of taking one")
-	cmd.Flags().Bool("require-keys", false, "")
-	cmd.Flags().Lookup("require-keys").Hidden = true // this is always on, but copies of the pipeline templates pass it
 	readTest := u.testCommand(cmd, opts)
 	return func() error {
 		if err := cmp.Or(validateCopies(), readTest()); err != nil || !u.cmd.Flags().Changed(fromSnapshotFlag) {

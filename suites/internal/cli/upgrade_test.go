@@ -22,11 +22,11 @@ func TestInvalidUpgradeArguments(t *testing.T) {
 		want string
 	}{
 		"no step":                       {nil, 2, "one of: check, gate, rehearse, run, watch"},
-		"an unknown step":               {[]string{"chekc", "-to", "2.0.4"}, 2, "did you mean check?"},
+		"an unknown step":               {[]string{"chekc", "--to", "2.0.4"}, 2, "did you mean check?"},
 		"no version":                    {[]string{"check"}, 2, "vaultproof upgrade check --to 2.0.4"},
-		"an unknown flag":               {[]string{"check", "-too", "2.0.4"}, 2, "did you mean --to?"},
-		"a flag of another step":        {[]string{"watch", "-to", "2.0.4", "-force"}, 2, `unknown flag --force for "vaultproof upgrade watch"`},
-		"an extra argument":             {[]string{"check", "-to", "2.0.4", "now"}, 2, `unexpected argument "now"`},
+		"an unknown flag":               {[]string{"check", "--too", "2.0.4"}, 2, "did you mean --to?"},
+		"a flag of another step":        {[]string{"watch", "--to", "2.0.4", "--force"}, 2, `unknown flag --force for "vaultproof upgrade watch"`},
+		"an extra argument":             {[]string{"check", "--to", "2.0.4", "now"}, 2, `unexpected argument "now"`},
 		"a rehearsal without a version": {[]string{"rehearse"}, 2, "--to is required"},
 		"a drill with an empty version": {[]string{"rehearse", "--from-snapshot", broken, "--to", ""}, 2, "--to is required"},
 		"a seal secret without consent": {[]string{"rehearse", "--to", "2.0.4", "--seal-secret", "kms"}, 2, "require --allow-seal-access"},
@@ -36,12 +36,12 @@ func TestInvalidUpgradeArguments(t *testing.T) {
 		"a drill with a test command":   {[]string{"rehearse", "--from-snapshot", broken, "--test-command", "true"}, 2, "set --to"},
 		"no such snapshot":              {[]string{"rehearse", "--from-snapshot", "/nowhere"}, 2, "invalid --from-snapshot"},
 		"a drill without a cluster":     {[]string{"rehearse", "--from-snapshot", broken}, 2, "requires --context NAME"},
-		"invalid timeout":               {[]string{"rehearse", "-to", "2.0.4", "-timeout", "7d"}, 2, "must be a positive duration"},
-		"negative timeout":              {[]string{"run", "-to", "2.0.4", "-pod-timeout", "-5m"}, 2, "must be a positive duration"},
-		"no cluster":                    {[]string{"check", "-to", "2.0.4"}, 2, "requires --context NAME or --kubeconfig FILE"},
-		"no such kubeconfig":            {[]string{"run", "-to", "2.0.4", "-kubeconfig", "/nowhere"}, 3, "/nowhere"},
-		"a broken kubeconfig":           {[]string{"rehearse", "-to", "2.0.4", "-kubeconfig", broken}, 3, broken},
-		"no evidence directory":         {[]string{"watch", "-to", "2.0.4", "-kubeconfig", "/nowhere", "-evidence", "/nowhere/e"}, 2, "the directory for evidence file /nowhere/e does not exist"},
+		"invalid timeout":               {[]string{"rehearse", "--to", "2.0.4", "--timeout", "7d"}, 2, "must be a positive duration"},
+		"negative timeout":              {[]string{"run", "--to", "2.0.4", "--pod-timeout", "-5m"}, 2, "must be a positive duration"},
+		"no cluster":                    {[]string{"check", "--to", "2.0.4"}, 2, "requires --context NAME or --kubeconfig FILE"},
+		"no such kubeconfig":            {[]string{"run", "--to", "2.0.4", "--kubeconfig", "/nowhere"}, 3, "/nowhere"},
+		"a broken kubeconfig":           {[]string{"rehearse", "--to", "2.0.4", "--kubeconfig", broken}, 3, broken},
+		"no evidence directory":         {[]string{"watch", "--to", "2.0.4", "--kubeconfig", "/nowhere", "--evidence", "/nowhere/e"}, 2, "the directory for evidence file /nowhere/e does not exist"},
 	} {
 		var printedText bytes.Buffer
 		err := Run(t.Context(), append([]string{"upgrade"}, c.args...), io.Discard, &printedText)
@@ -80,7 +80,7 @@ func TestHelpOnAStep(t *testing.T) {
 	for args, c := range map[string]struct{ has, lacks []string }{
 		"upgrade -h":          {[]string{"check       Check", "watch       Measure", "--to"}, []string{"-disks", "-force", "-digest"}},
 		"upgrade check -h":    {[]string{"upgrade check --to VERSION", "-test-pod", "-accepted", "-namespace", "-evidence"}, []string{"-disks", "-force", "-timeout"}},
-		"upgrade rehearse -h": {[]string{"-timeout", "-json"}, []string{"-test-pod", "-engine"}},
+		"upgrade rehearse -h": {[]string{"-timeout", "-output"}, []string{"-test-pod", "-engine"}},
 		"upgrade run -h":      {[]string{"-force", "-pod-timeout", "-outage duration", "-test-pod", "-accepted", "default 5m0s"}, []string{"-timeout"}},
 		"upgrade watch -h":    {[]string{"-timeout", "-outage"}, []string{"-force"}},
 		"verify -h":           {[]string{"verify FILE --key PUBLIC.pem", "-profile", "-max-age", "-from", "-to", "-digest"}, []string{"-disks", "-test-pod"}},

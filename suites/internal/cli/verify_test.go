@@ -69,28 +69,28 @@ func TestVerify(t *testing.T) {
 		code int
 		want string // in the error
 	}{
-		"good":               {[]string{good, "-key", public}, 0, ""},
-		"flags first":        {[]string{"-key", public, good}, 0, ""},
-		"of this image":      {[]string{good, "-key", public, "-digest", digest}, 0, ""},
-		"of another image":   {[]string{good, "-key", public, "-digest", "sha256:00"}, 1, "does not cover image sha256:00"},
-		"of no image":        {[]string{good, "-key", public, "-digest", ""}, 2, "-digest is empty"},
-		"of a blank image":   {[]string{good, "-key", public, "-digest", " "}, 2, "-digest is empty"},
-		"all conditions met": {[]string{good, "-key", public, "-profile", "upgrade check", "-from", "1.21.1", "-to", "2.0.4", "-max-age", "24h"}, 0, ""},
-		"of another profile": {[]string{good, "-key", public, "-profile", "certify"}, 1, "is for profile upgrade check, but certify is required"},
-		"to another version": {[]string{"-to", "2.1.0", good, "-key", public}, 1, "for an upgrade to 2.0.4, not to 2.1.0"},
-		"too old":            {[]string{good, "-key", public, "-max-age", "1h"}, 1, "old, but the maximum age is 1h0m0s"},
-		"no age":             {[]string{good, "-key", public, "-max-age", "a day"}, 2, "must be a positive duration such as 90s, 30m or 24h"},
-		"of no profile":      {[]string{good, "-key", public, "-profile", ""}, 2, "-profile is empty"},
-		"to an image":        {[]string{good, "-key", public, "-to", "hashicorp/vault:2.0.4"}, 2, "must be a version such as 2.0.4"},
-		"nothing certified":  {[]string{bad, "-key", public}, 1, "does not certify Vault"},
-		"signed by another":  {[]string{good, "-key", other}, 1, "signed with a different key"},
+		"good":               {[]string{good, "--key", public}, 0, ""},
+		"flags first":        {[]string{"--key", public, good}, 0, ""},
+		"of this image":      {[]string{good, "--key", public, "--digest", digest}, 0, ""},
+		"of another image":   {[]string{good, "--key", public, "--digest", "sha256:00"}, 1, "does not cover image sha256:00"},
+		"of no image":        {[]string{good, "--key", public, "--digest", ""}, 2, "--digest is empty"},
+		"of a blank image":   {[]string{good, "--key", public, "--digest", " "}, 2, "--digest is empty"},
+		"all conditions met": {[]string{good, "--key", public, "--profile", "upgrade check", "--from", "1.21.1", "--to", "2.0.4", "--max-age", "24h"}, 0, ""},
+		"of another profile": {[]string{good, "--key", public, "--profile", "certify"}, 1, "is for profile upgrade check, but certify is required"},
+		"to another version": {[]string{"--to", "2.1.0", good, "--key", public}, 1, "for an upgrade to 2.0.4, not to 2.1.0"},
+		"too old":            {[]string{good, "--key", public, "--max-age", "1h"}, 1, "old, but the maximum age is 1h0m0s"},
+		"no age":             {[]string{good, "--key", public, "--max-age", "a day"}, 2, "must be a positive duration such as 90s, 30m or 24h"},
+		"of no profile":      {[]string{good, "--key", public, "--profile", ""}, 2, "--profile is empty"},
+		"to an image":        {[]string{good, "--key", public, "--to", "hashicorp/vault:2.0.4"}, 2, "must be a version such as 2.0.4"},
+		"nothing certified":  {[]string{bad, "--key", public}, 1, "does not certify Vault"},
+		"signed by another":  {[]string{good, "--key", other}, 1, "signed with a different key"},
 		"no key":             {[]string{good}, 2, "--key is required"},
 		"no file":            {nil, 2, "exactly one evidence file, got 0"},
-		"two files":          {[]string{good, bad, "-key", public}, 2, "exactly one evidence file, got 2"},
-		"a private key":      {[]string{good, "-key", private}, 2, "only the signer should have"},
+		"two files":          {[]string{good, bad, "--key", public}, 2, "exactly one evidence file, got 2"},
+		"a private key":      {[]string{good, "--key", private}, 2, "only the signer should have"},
 	} {
 		var out bytes.Buffer
-		err := Run(t.Context(), append([]string{"verify", "-profile", "upgrade check"}, c.args...), &out, io.Discard)
+		err := Run(t.Context(), append([]string{"verify", "--profile", "upgrade check"}, c.args...), &out, io.Discard)
 		if ExitCode(err) != c.code || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: exit code %d (%v), want %d with %q", name, ExitCode(err), err, c.code, c.want)
 		}
@@ -137,7 +137,7 @@ func TestJUnitRecordsAMissingResult(t *testing.T) {
 	if err := os.WriteFile(junit, []byte("all went well yesterday"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	err := Run(t.Context(), []string{"upgrade", "check", "-to", "2.0.4", "-kubeconfig", "/nowhere", "-junit", junit}, io.Discard, io.Discard)
+	err := Run(t.Context(), []string{"upgrade", "check", "--to", "2.0.4", "--kubeconfig", "/nowhere", "--junit", junit}, io.Discard, io.Discard)
 	text, readErr := os.ReadFile(junit)
 	if readErr != nil {
 		t.Fatal(readErr)
@@ -155,11 +155,11 @@ func TestEvidenceFlags(t *testing.T) {
 		args []string
 		want string
 	}{
-		"a key without evidence": {[]string{"-key", private}, "--key requires --evidence"},
-		"a public key":           {[]string{"-evidence", filepath.Join(t.TempDir(), "e"), "-key", public}, "it is a public key"},
-		"a file of the user":     {[]string{"-evidence", private}, "is not an evidence file"},
+		"a key without evidence": {[]string{"--key", private}, "--key requires --evidence"},
+		"a public key":           {[]string{"--evidence", filepath.Join(t.TempDir(), "e"), "--key", public}, "it is a public key"},
+		"a file of the user":     {[]string{"--evidence", private}, "is not an evidence file"},
 	} {
-		args := append([]string{"upgrade", "check", "-to", "2.0.4", "-kubeconfig", "/nowhere"}, c.args...)
+		args := append([]string{"upgrade", "check", "--to", "2.0.4", "--kubeconfig", "/nowhere"}, c.args...)
 		if err := Run(t.Context(), args, io.Discard, io.Discard); ExitCode(err) != 2 || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
