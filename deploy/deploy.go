@@ -9,7 +9,7 @@ import "embed"
 // chart has the hardened values for HashiCorp's chart.
 //
 //go:embed all:vault all:certificates chart/values.yaml chart/objects.yaml
-//go:embed ingress/base ingress/gateway ingress/gateway-v1alpha2 ingress/overlays ingress/own-class
+//go:embed ingress/base ingress/gateway ingress/overlays ingress/own-class
 var FS embed.FS
 
 // VaultBuildAnnotation, followed by a version of Vault, is an annotation on the nodes of a kind cluster

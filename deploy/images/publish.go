@@ -26,8 +26,6 @@ type Published struct {
 	Own bool
 	// Kind is true if only `vaultproof up --images pull` uses the image, and the user's clusters do not.
 	Kind bool
-	// Optional is true if few clusters use the image, so that it is pushed only if the user names it with its tag.
-	Optional bool
 }
 
 // Publishable returns the images of the stack, the suites and Chaos Mesh, and those that a kind cluster pulls.
@@ -36,7 +34,6 @@ func Publishable() []Published {
 		{Ref: DefaultVaultRef, For: "the stack"},
 		{Ref: BootstrapRef, For: "the stack", Own: true},
 		{Ref: DefaultTraefikRef, For: "the ingress"},
-		{Ref: alphaTraefikRef, For: "an existing ingress with Gateway API 1.4", Optional: true},
 		{Ref: ProberRef, For: "the suites", Own: true},
 		{Ref: LabRef, For: "the suites, for BOOT-03", Own: true},
 		{Ref: TenantAppRef, For: "the suites, for tenants", Own: true},

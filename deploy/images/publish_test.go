@@ -86,7 +86,7 @@ func TestImagesOfAnotherArchitecture(t *testing.T) {
 		other = Architectures[1]
 	}
 	for _, p := range Publishable() {
-		if p.Kind || p.Optional {
+		if p.Kind {
 			continue
 		}
 		p.Ref = cmp.Or(Substitutes[p.Ref], p.Ref)

@@ -1,6 +1,5 @@
 # Also exposes Vault through a TLSRoute, on a separate port so that each route is tested
-# independently. `vaultproof deploy` adds this if the Gateway API is installed. With a
-# version before 1.5, also add the component gateway-v1alpha2.
+# independently. `vaultproof deploy` adds this if the Gateway API 1.5 or later is installed.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -2,6 +2,7 @@ package traefik
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -24,8 +25,6 @@ type facts struct {
 	servers []netip.AddrPort
 	// vault is the address of Vault's Service. Without the Gateway API it is invalid, and no TLSRoute is created.
 	vault netip.Addr
-	// alphaRoute reports whether the cluster serves TLSRoute only as v1alpha2.
-	alphaRoute bool
 	// nginxClass reports whether the ingress keeps the IngressClass nginx; see ownsNginxClass.
 	nginxClass bool
 	// open lists the public networks from which the load balancer currently accepts connections.
@@ -52,68 +51,62 @@ func readClusterInfo(ctx context.Context, client kubernetes.Interface, opts Opti
 	if err != nil {
 		return f, "", err
 	}
-	f.alphaRoute, gap, err = gatewaySupport(client.Discovery())
-	if err != nil || gap != "" {
-		return f, gap, err
+	gap, err = gatewayGap(client.Discovery())
+	if err != nil {
+		return f, "", err
 	}
-	if f.alphaRoute && opts.Overlay != DefaultOverlay {
-		f.alphaRoute, err = servesAlphaRoute(ctx, client)
-		if !f.alphaRoute {
-			return f, "the cluster serves it only as v1alpha2, which no maintained Traefik reads (install the Gateway API 1.5 or later)", err
-		}
+	if gap != "" {
+		return f, gap, checkNoAlphaRoute(ctx, client)
 	}
 	f.vault, err = vaultAddress(ctx, client, opts)
 	return f, "", err
 }
 
-// servesAlphaRoute reports whether the ingress already has a TLSRoute v1alpha2, on which clients may depend.
-func servesAlphaRoute(ctx context.Context, client kubernetes.Interface) (bool, error) {
+// checkNoAlphaRoute refuses to update an ingress that serves a TLSRoute v1alpha2, whose clients would lose Vault.
+func checkNoAlphaRoute(ctx context.Context, client kubernetes.Interface) error {
 	live, err := client.AppsV1().Deployments(Namespace).Get(ctx, "traefik", metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return false, nil
+		return nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("reading Deployment %s/traefik: %w", Namespace, err)
+		return fmt.Errorf("reading Deployment %s/traefik: %w", Namespace, err)
 	}
 	args := kube.Container(live.Spec.Template.Spec, "traefik").Args
-	return slices.Contains(args, "--providers.kubernetesGateway.experimentalChannel=true"), nil
+	if slices.Contains(args, "--providers.kubernetesGateway.experimentalChannel=true") {
+		return errors.New("the ingress serves a TLSRoute v1alpha2, which no maintained Traefik reads: " +
+			"upgrade the cluster's Gateway API to 1.5 or later, and deploy again")
+	}
+	return nil
 }
 
-// The resources that Traefik must list before it serves any route, as resource.version.
-var (
-	commonResources = []string{
-		"backendtlspolicies.v1", "gatewayclasses.v1", "gateways.v1", "grpcroutes.v1", "httproutes.v1", "referencegrants.v1beta1",
-	}
-	standardResources = append([]string{"tlsroutes.v1"}, commonResources...)
-	alphaResources    = append([]string{"tcproutes.v1alpha2", "tlsroutes.v1alpha2"}, commonResources...)
-)
+// gatewayResources are the resources that Traefik must list before it serves any route, as resource.version.
+var gatewayResources = sets.New("backendtlspolicies.v1", "gatewayclasses.v1", "gateways.v1", "grpcroutes.v1",
+	"httproutes.v1", "referencegrants.v1beta1", "tlsroutes.v1")
 
-// gatewaySupport describes the missing parts of the Gateway API. Without a gap, Deploy creates a TLSRoute in addition
-// to the Ingress, which must be a v1alpha2 if alpha is true.
-func gatewaySupport(client discovery.DiscoveryInterface) (alpha bool, gap string, err error) {
+// gatewayGap describes the missing parts of the Gateway API. Without a gap, Deploy creates a TLSRoute in addition to
+// the Ingress.
+func gatewayGap(client discovery.DiscoveryInterface) (string, error) {
 	served := sets.New[string]()
-	for _, version := range []string{"v1", "v1beta1", "v1alpha2"} {
+	for _, version := range []string{"v1", "v1beta1"} {
 		list, err := client.ServerResourcesForGroupVersion(ingress.GatewayGroup + "/" + version)
 		if apierrors.IsNotFound(err) {
 			continue
 		}
 		if err != nil {
-			return false, "", fmt.Errorf("checking whether the Gateway API is installed: %w", err)
+			return "", fmt.Errorf("checking whether the Gateway API is installed: %w", err)
 		}
 		for _, resource := range list.APIResources {
 			served.Insert(resource.Name + "." + version)
 		}
 	}
 	switch {
-	case served.HasAll(standardResources...):
-		return false, "", nil
-	case served.HasAll(alphaResources...):
-		return true, "", nil
+	case served.IsSuperset(gatewayResources):
+		return "", nil
 	case served.Len() == 0:
-		return false, "the Gateway API is not installed", nil
+		return "the Gateway API is not installed", nil
 	}
-	missing := strings.Join(sets.List(sets.New(standardResources...).Difference(served)), ", ")
-	return false, "the cluster's Gateway API lacks " + missing + ", which Traefik requires (install version 1.5 or later)", nil
+	missing := strings.Join(sets.List(gatewayResources.Difference(served)), ", ")
+	return "the cluster's Gateway API lacks " + missing + ", which Traefik requires (install version 1.5 or later)", nil
 }
 
 // vaultAddress returns the cluster IP of Vault's Service. It waits for a stack that is being deployed concurrently.

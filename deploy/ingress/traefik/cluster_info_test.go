@@ -54,49 +54,44 @@ func TestGatewaySupport(t *testing.T) {
 		standard     = core + "backendtlspolicies.v1 "
 		experimental = "tcproutes.v1alpha2 tlsroutes.v1alpha2 "
 	)
-	for name, c := range map[string]struct {
-		served, gap string
-		alpha       bool
-	}{
+	for name, c := range map[string]struct{ served, gap string }{
 		"none":             {gap: "Gateway API is not installed"},
 		"1.5 standard":     {served: standard + "tlsroutes.v1"},
 		"1.5 experimental": {served: standard + experimental + "tlsroutes.v1"},
 		"1.4 standard":     {served: standard, gap: "lacks tlsroutes.v1,"},
-		"1.4 experimental": {served: standard + experimental, alpha: true},
+		"1.4 experimental": {served: standard + experimental, gap: "lacks tlsroutes.v1,"},
 		"1.3 experimental": {served: core + experimental, gap: "lacks backendtlspolicies.v1, tlsroutes.v1,"},
 	} {
 		client := fake.NewClientset()
 		client.Resources = gatewayAPI(c.served)
-		alpha, gap, err := gatewaySupport(client.Discovery())
+		gap, err := gatewayGap(client.Discovery())
 		if err != nil {
 			t.Fatal(err)
 		}
 		if (c.gap == "") != (gap == "") || !strings.Contains(gap, c.gap) {
 			t.Errorf("%s: the gap is %q, want %q", name, gap, c.gap)
 		}
-		if alpha != c.alpha {
-			t.Errorf("%s: v1alpha2 is used: %v, want %v", name, alpha, c.alpha)
-		}
 	}
 }
 
-func TestOnlyAnExistingIngressKeepsTheUnmaintainedTraefik(t *testing.T) {
+func TestAnIngressWithAnAlphaRouteIsNotUpdated(t *testing.T) {
 	service := func(namespace, name string) *corev1.Service {
 		return &corev1.Service{Namespace: namespace, Name: name, Spec: corev1.ServiceSpec{
 			ClusterIP: "10.96.0.1", ClusterIPs: []string{"10.96.0.1"}, Ports: []corev1.ServicePort{{Port: 443}},
 		}}
 	}
-	for _, exists := range []bool{false, true} {
+	for exists, want := range map[bool]string{false: "", true: "upgrade the cluster's Gateway API"} {
 		client := fake.NewClientset(service("default", "kubernetes"), service("vault", "vault-active"))
-		client.Resources = gatewayAPI(strings.Join(alphaResources, " "))
+		client.Resources = gatewayAPI("gateways.v1 tlsroutes.v1alpha2")
 		if exists {
-			alpha := renderedFor(t, facts{vault: documented.vault, alphaRoute: true})
-			testutil.Must(t, client.Tracker().Add(typed(t, alpha, "Deployment", "traefik", &appsv1.Deployment{})))
+			traefik := typed(t, renderedFor(t, documented), "Deployment", "traefik", &appsv1.Deployment{})
+			traefik.Spec.Template.Spec.Containers[0].Args = []string{"--providers.kubernetesGateway.experimentalChannel=true"}
+			testutil.Must(t, client.Tracker().Add(traefik))
 		}
 		f, gap, err := readClusterInfo(t.Context(), client, Options{Overlay: overlayGKE}.withDefaults())
-		testutil.Must(t, err)
-		if f.alphaRoute != exists || f.vault.IsValid() != exists {
-			t.Errorf("with an existing route: %t, got %+v (%s)", exists, f, gap)
+		testutil.WantError(t, gap, err, want)
+		if f.vault.IsValid() {
+			t.Errorf("with an existing route: %t, the ingress gets a TLSRoute", exists)
 		}
 	}
 }

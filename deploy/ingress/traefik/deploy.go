@@ -106,10 +106,6 @@ func wanted(ctx context.Context, config *rest.Config, opts Options) (*kube.Clien
 	if err != nil {
 		return nil, nil, err
 	}
-	if facts.alphaRoute {
-		slog.Warn("the ingress runs the unmaintained Traefik 3.6, because the cluster serves TLSRoute only as v1alpha2: " +
-			"upgrade the Gateway API to 1.5 or later, and deploy again")
-	}
 	if gap != "" {
 		slog.Info("deploying the ingress without a TLSRoute", "because", gap)
 	}

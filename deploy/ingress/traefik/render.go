@@ -70,20 +70,12 @@ func build(opts Options, f facts) (kube.Objects, error) {
 		return nil, fmt.Errorf("unknown ingress overlay %q", opts.Overlay)
 	}
 	choice := fmt.Sprintf(chosen, opts.Overlay, strings.Join(f.components(), ", "))
-	tag := opts.Version
-	if f.alphaRoute {
-		tag = "" // the component selects the version that reads such a route
-	}
-	choice += fmt.Sprintf("images: [{name: traefik, newName: %q, newTag: %q}]\n", path.Join(opts.Registry, "traefik"), tag)
+	choice += fmt.Sprintf("images: [{name: traefik, newName: %q, newTag: %q}]\n", path.Join(opts.Registry, "traefik"), opts.Version)
 	objects, err := kustomize.Build(deploy.FS, "chosen", []byte(choice))
 	if err != nil {
 		return nil, fmt.Errorf("rendering ingress overlay %s: %w", opts.Overlay, err)
 	}
-	err = objects.TakeImagesFrom(opts.Registry, opts.Digests)
-	if err != nil && f.alphaRoute {
-		return nil, fmt.Errorf("%w with `--only traefik:v3.6.12`, or upgrade the cluster's Gateway API to 1.5", err)
-	}
-	return objects, err
+	return objects, objects.TakeImagesFrom(opts.Registry, opts.Digests)
 }
 
 // components returns the paths of the kustomize components for a cluster, in order.
@@ -93,9 +85,6 @@ func (f facts) components() (paths []string) {
 	}
 	if f.vault.IsValid() {
 		paths = append(paths, "../ingress/gateway")
-	}
-	if f.alphaRoute {
-		paths = append(paths, "../ingress/gateway-v1alpha2")
 	}
 	return paths
 }

@@ -178,23 +178,16 @@ func TestWithoutTheGatewayAPI(t *testing.T) {
 }
 
 func TestTLSRouteVersion(t *testing.T) {
-	for version, tag := range map[string]string{"v1": "v3.7.", "v1alpha2": "v3.6.12"} {
-		objects := renderedFor(t, facts{vault: documented.vault, alphaRoute: version != "v1"})
-		if got := objects.Find("TLSRoute", "vault").GroupVersionKind().Version; got != version {
-			t.Errorf("the TLSRoute is a %s, want %s", got, version)
-		}
-		traefik := typed(t, objects, "Deployment", "traefik", &appsv1.Deployment{}).Spec.Template.Spec.Containers[0]
-		if !strings.HasPrefix(traefik.Image, "traefik:"+tag) {
-			t.Errorf("%s cannot read a TLSRoute %s", traefik.Image, version)
-		}
-		if slices.Contains(traefik.Args, "--providers.kubernetesGateway.experimentalChannel=true") != (version != "v1") {
-			t.Errorf("Traefik uses the wrong channel for %s: %v", version, traefik.Args)
-		}
+	objects := renderedFor(t, facts{vault: documented.vault})
+	if got := objects.Find("TLSRoute", "vault").GroupVersionKind().Version; got != "v1" {
+		t.Errorf("the TLSRoute is a %s, want v1", got)
 	}
-	opts := Options{Registry: "r.example", Digests: map[string]string{}}.withDefaults()
-	_, err := render(opts, facts{vault: documented.vault, alphaRoute: true})
-	if err == nil || !strings.Contains(err.Error(), "--only traefik:v3.6.12") {
-		t.Errorf("without a digest for Traefik 3.6: %v, want the flag that pushes it", err)
+	traefik := typed(t, objects, "Deployment", "traefik", &appsv1.Deployment{}).Spec.Template.Spec.Containers[0]
+	if !strings.HasPrefix(traefik.Image, "traefik:v3.7.") {
+		t.Errorf("%s cannot read a TLSRoute v1", traefik.Image)
+	}
+	if slices.Contains(traefik.Args, "--providers.kubernetesGateway.experimentalChannel=true") {
+		t.Errorf("Traefik uses the experimental channel: %v", traefik.Args)
 	}
 }
 

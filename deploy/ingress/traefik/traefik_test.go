@@ -51,21 +51,18 @@ var served = map[string][2]string{
 	"/api/v1/namespaces/ingress/secrets":                          {"v1", "Secret"},
 	"/apis/discovery.k8s.io/v1/namespaces/ingress/endpointslices": {"discovery.k8s.io/v1", "EndpointSlice"},
 
-	"/api/v1/namespaces":                                                                 {"v1", "Namespace"},
-	"/api/v1/namespaces/ingress/configmaps":                                              {"v1", "ConfigMap"},
-	"/apis/gateway.networking.k8s.io/v1/gatewayclasses":                                  {ingress.GatewayGroup + "/v1", "GatewayClass"},
-	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/gateways":                     {ingress.GatewayGroup + "/v1", "Gateway"},
-	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/httproutes":                   {ingress.GatewayGroup + "/v1", "HTTPRoute"},
-	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/grpcroutes":                   {ingress.GatewayGroup + "/v1", "GRPCRoute"},
-	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/backendtlspolicies":           {ingress.GatewayGroup + "/v1", "BackendTLSPolicy"},
-	"/apis/gateway.networking.k8s.io/v1beta1/namespaces/ingress/referencegrants":         {ingress.GatewayGroup + "/v1beta1", "ReferenceGrant"},
-	"/apis/gateway.networking.k8s.io/v1alpha2/namespaces/ingress/tcproutes":              {ingress.GatewayGroup + "/v1alpha2", "TCPRoute"},
-	"/apis/gateway.networking.k8s.io/v1alpha2/namespaces/ingress/tlsroutes":              {ingress.GatewayGroup + "/v1alpha2", "TLSRoute"},
-	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/tlsroutes":                    {ingress.GatewayGroup + "/v1", "TLSRoute"},
-	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/tlsroutes/vault/status":       {},
-	"/apis/gateway.networking.k8s.io/v1/gatewayclasses/vaultproof/status":                {},
-	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/gateways/vault/status":        {},
-	"/apis/gateway.networking.k8s.io/v1alpha2/namespaces/ingress/tlsroutes/vault/status": {},
+	"/api/v1/namespaces":                                                           {"v1", "Namespace"},
+	"/api/v1/namespaces/ingress/configmaps":                                        {"v1", "ConfigMap"},
+	"/apis/gateway.networking.k8s.io/v1/gatewayclasses":                            {ingress.GatewayGroup + "/v1", "GatewayClass"},
+	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/gateways":               {ingress.GatewayGroup + "/v1", "Gateway"},
+	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/httproutes":             {ingress.GatewayGroup + "/v1", "HTTPRoute"},
+	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/grpcroutes":             {ingress.GatewayGroup + "/v1", "GRPCRoute"},
+	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/backendtlspolicies":     {ingress.GatewayGroup + "/v1", "BackendTLSPolicy"},
+	"/apis/gateway.networking.k8s.io/v1beta1/namespaces/ingress/referencegrants":   {ingress.GatewayGroup + "/v1beta1", "ReferenceGrant"},
+	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/tlsroutes":              {ingress.GatewayGroup + "/v1", "TLSRoute"},
+	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/tlsroutes/vault/status": {},
+	"/apis/gateway.networking.k8s.io/v1/gatewayclasses/vaultproof/status":          {},
+	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/gateways/vault/status":  {},
 }
 
 func newAPI(objects kube.Objects) *api {
@@ -218,13 +215,7 @@ func leafAt(ctx context.Context, port int, name string) (*x509.Certificate, erro
 
 // TestTraefikPassesTLSThroughAndNothingElse runs the real Traefik with the manifests.
 func TestTraefikPassesTLSThroughAndNothingElse(t *testing.T) {
-	version, err := exec.Command(testprogram.Traefik(t), "version").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	// The compiled Traefik is a 3.6, which reads only v1alpha2.
-	alpha := strings.HasPrefix(strings.TrimPrefix(strings.Fields(string(version))[1], "v"), "3.6.")
-	t.Run("own class and TLSRoute", func(t *testing.T) { testPassthrough(t, facts{vault: documented.vault, alphaRoute: alpha}) })
+	t.Run("own class and TLSRoute", func(t *testing.T) { testPassthrough(t, facts{vault: documented.vault}) })
 	t.Run("class nginx without the Gateway API", func(t *testing.T) { testPassthrough(t, facts{nginxClass: true}) })
 }
 

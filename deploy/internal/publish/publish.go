@@ -144,7 +144,7 @@ func (o Options) chosen() (refs []string, err error) {
 	for _, p := range images.Publishable() {
 		official := kube.OfficialName(p.Ref)
 		name, _ := kube.SplitTag(official)
-		wanted := len(o.Only) == 0 && (!p.Kind || o.Kind) && !p.Optional
+		wanted := len(o.Only) == 0 && (!p.Kind || o.Kind)
 		// These have the same names as the default Vault and Traefik.
 		forKind := slices.Contains([]string{images.KindVaultRef, images.TraefikRef}, p.Ref)
 		for _, glob := range o.Only {
@@ -152,7 +152,7 @@ func (o Options) chosen() (refs []string, err error) {
 			if err != nil {
 				return nil, fmt.Errorf("invalid image glob %q: use a pattern such as vaultproof/*", glob)
 			}
-			wanted = wanted || glob == official || match && !p.Optional && (!forKind || o.Kind)
+			wanted = wanted || glob == official || match && (!forKind || o.Kind)
 		}
 		if wanted {
 			refs = append(refs, p.Ref)

@@ -231,15 +231,12 @@ func TestInvalidOptionsFailBeforeBuilding(t *testing.T) {
 }
 
 func TestOnly(t *testing.T) {
-	for only, want := range map[string]int{"vaultproof/*": 5, "traefik,hashicorp/*": 2, "kindest/node": 1, "traefik:v3.6.12": 1} {
+	for only, want := range map[string]int{"vaultproof/*": 5, "traefik,hashicorp/*": 2, "kindest/node": 1, "traefik:v3.7.1": 1} {
 		if refs, err := (Options{Only: strings.Split(only, ",")}).chosen(); err != nil || len(refs) != want {
 			t.Errorf("%s: %q (%v), want %d images", only, refs, err, want)
 		}
 	}
 	all, _ := Options{}.chosen()
-	if slices.Contains(all, "docker.io/library/traefik:v3.6.12") {
-		t.Error("the optional Traefik is pushed by default")
-	}
 	if more, _ := (Options{Kind: true}).chosen(); len(more) != len(all)+4 {
 		t.Errorf("a kind cluster adds %d images to %d", len(more)-len(all), len(all))
 	}
