@@ -53,12 +53,14 @@ func (j Job) Revocation(ctx context.Context, c kubernetes.Interface, opts Option
 		subject.Namespace, subject.Name = opts.Namespace, "vaultproof-audit"
 	}
 	opts.ChaosMesh, opts.NoSecrets = true, false
-	shared := j.sharedBindings(opts, live, hasCronJob)
-	for _, b := range slices.Concat(j.bindings(opts, j.suffix(opts)), j.bindings(opts, userSuffix(opts.User))) {
-		if slices.Equal(live[b], []rbacv1.Subject{subject}) && !slices.Contains(shared, b) {
+	own := j.bindings(opts, j.suffix(opts))
+	// Several jobs may share a binding that is named only after its user, so that one is reported and not revoked.
+	for _, b := range slices.Concat(own, j.bindings(opts, userSuffix(opts.User))) {
+		if slices.Equal(live[b], []rbacv1.Subject{subject}) && slices.Contains(own, b) {
 			text += fmt.Sprintf(reference, rbacv1.SchemeGroupVersion, b.kind, b.namespace, b.name)
 		} else if live[b] != nil {
-			slog.Warn("keeping a binding that another job or subject also uses", b.kind, b.name, "namespace", b.namespace)
+			slog.Warn("keeping a binding that another job or subject may use: delete it if none does",
+				b.kind, b.name, "namespace", b.namespace)
 		}
 		delete(live, b) // the audit's bindings have the same names in both lists
 	}
@@ -66,26 +68,4 @@ func (j Job) Revocation(ctx context.Context, c kubernetes.Interface, opts Option
 		return "", fmt.Errorf("the job %s has nothing to revoke in namespace %s: check --user and --context", j, opts.Namespace)
 	}
 	return text, nil
-}
-
-// sharedBindings returns the bindings that other jobs need. Earlier releases gave all jobs and Vaults of a user the
-// same bindings, so a job counts as granted if all of its bindings exist.
-func (j Job) sharedBindings(opts Options, live map[binding][]rbacv1.Subject, hasCronJob bool) (shared []binding) {
-	jobs, suffix := []Job{Failover, Gate, Upgrade, Rollback}, userSuffix(opts.User)
-	if j == Nightly || hasCronJob && opts.User == "" {
-		jobs[0] = Nightly // it has the same bindings as Failover, and its CronJob needs them
-	}
-	for base := range live {
-		chaosMesh := live[binding{base.kind, base.namespace, "vaultproof-chaos-mesh" + suffix}] != nil
-		for _, other := range jobs {
-			if base.name != "vaultproof-base"+suffix || other == j && base.namespace == opts.Namespace {
-				continue
-			}
-			needed := other.bindings(Options{Namespace: base.namespace, ChaosMesh: chaosMesh}, suffix)
-			if !slices.ContainsFunc(needed, func(b binding) bool { return live[b] == nil }) {
-				shared = append(shared, needed...)
-			}
-		}
-	}
-	return shared
 }

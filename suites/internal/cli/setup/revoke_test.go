@@ -1,7 +1,7 @@
 package setup
 
 import (
-	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -20,19 +20,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// grant is one application of setup's output. With released, its bindings have the names of 86b15dfc.
+// grant is one application of setup's output.
 type grant struct {
-	job      Job
-	opts     Options
-	released bool
+	job  Job
+	opts Options
 }
 
 func (g grant) objects(t *testing.T) kube.Objects {
-	suffix := g.job.suffix(g.opts)
-	if g.released {
-		suffix = map[string]string{"bob": "-81b637d8", "alice": "-2bd806c9"}[g.opts.User]
-	}
-	return slices.DeleteFunc(decode(t, g.job.roles(g.opts, suffix), nil), func(object *unstructured.Unstructured) bool {
+	return slices.DeleteFunc(decode(t, g.job.roles(g.opts, g.job.suffix(g.opts)), nil), func(object *unstructured.Unstructured) bool {
 		return !strings.HasSuffix(object.GetKind(), "RoleBinding")
 	})
 }
@@ -81,27 +76,24 @@ func TestRevocationLeavesExactlyTheOtherGrant(t *testing.T) {
 		"the audit's account":        {grant{job: Audit, opts: in("a", "")}, grant{job: Audit, opts: in("b", "")}},
 		"an audit":                   {grant{job: Audit, opts: in("a", "bob")}, grant{job: Audit, opts: in("a", "")}},
 	} {
-		for _, released := range [][2]bool{{false, false}, {true, true}, {true, false}, {false, true}} {
-			t.Run(fmt.Sprint(name, released), func(t *testing.T) {
-				c.revoked.released, c.other.released = released[0], released[1]
-				kept := c.other.bindingNames(t)
-				all := c.revoked.bindingNames(t).Union(kept)
-				opts := Options{Namespace: c.revoked.opts.Namespace, User: c.revoked.opts.User}
-				text, err := c.revoked.job.Revocation(t.Context(), clusterWith(t, c.revoked, c.other), opts)
-				NewWithT(t).Expect(names(decode(t, text, err))).To(ConsistOf(sets.List(all.Difference(kept))))
-			})
-		}
+		t.Run(name, func(t *testing.T) {
+			kept := c.other.bindingNames(t)
+			all := c.revoked.bindingNames(t).Union(kept)
+			opts := Options{Namespace: c.revoked.opts.Namespace, User: c.revoked.opts.User}
+			text, err := c.revoked.job.Revocation(t.Context(), clusterWith(t, c.revoked, c.other), opts)
+			NewWithT(t).Expect(names(decode(t, text, err))).To(ConsistOf(sets.List(all.Difference(kept))))
+		})
 	}
 }
 
 func TestOnlyTheNightlyJobRevokesWhatItsCronJobNeeds(t *testing.T) {
 	g, opts := NewWithT(t), Options{Namespace: "a", Installed: cronJobOf("vaultproof")}
-	released, reapplied := grant{Nightly, opts, true}, grant{Nightly, opts, false}
-	_, err := Failover.Revocation(t.Context(), clusterWith(t, released), opts)
+	nightly := grant{Nightly, opts}
+	_, err := Failover.Revocation(t.Context(), clusterWith(t, nightly), opts)
 	g.Expect(err).To(MatchError(ContainSubstring("nothing to revoke")))
 
-	want := released.bindingNames(t).Union(reapplied.bindingNames(t)).Insert("CronJob vaultproof-system/vaultproof-nightly")
-	text, err := Nightly.Revocation(t.Context(), clusterWith(t, released, reapplied), opts)
+	want := nightly.bindingNames(t).Insert("CronJob vaultproof-system/vaultproof-nightly")
+	text, err := Nightly.Revocation(t.Context(), clusterWith(t, nightly), opts)
 	g.Expect(names(decode(t, text, err))).To(ConsistOf(sets.List(want)))
 }
 
@@ -112,14 +104,31 @@ func TestRevocationKeepsTheCronJobOfTheHardenedStack(t *testing.T) {
 
 func TestRevocationKeepsABindingWithOtherSubjects(t *testing.T) {
 	g, opts := NewWithT(t), Options{Namespace: "a"}
-	client := clusterWith(t, grant{Rollback, opts, true})
+	client := clusterWith(t, grant{Rollback, opts})
+	suffix := Rollback.suffix(opts)
 	bindings := client.RbacV1().RoleBindings("a")
-	edited, err := bindings.Get(t.Context(), "vaultproof-base", metav1.GetOptions{})
+	edited, err := bindings.Get(t.Context(), "vaultproof-base"+suffix, metav1.GetOptions{})
 	g.Expect(err).NotTo(HaveOccurred())
 	edited.Subjects = append(edited.Subjects, rbacv1.Subject{Kind: rbacv1.UserKind, Name: "ci"})
 	_, err = bindings.Update(t.Context(), edited, metav1.UpdateOptions{})
 	g.Expect(err).NotTo(HaveOccurred())
 
 	text, err := Rollback.Revocation(t.Context(), client, opts)
-	g.Expect(names(decode(t, text, err))).To(ConsistOf("ClusterRoleBinding vaultproof-base", "RoleBinding a/vaultproof-rollback"))
+	g.Expect(names(decode(t, text, err))).To(
+		ConsistOf("ClusterRoleBinding vaultproof-base"+suffix, "RoleBinding a/vaultproof-rollback"+suffix))
+}
+
+func TestRevocationReportsABindingThatJobsShare(t *testing.T) {
+	g, opts := NewWithT(t), Options{Namespace: "a"}
+	var log strings.Builder
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+	own, client := grant{Rollback, opts}, clusterWith(t, grant{Rollback, opts})
+	subject := rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Namespace: "vaultproof-system", Name: "vaultproof"}
+	shared := &rbacv1.RoleBinding{Namespace: "a", Name: "vaultproof-base", Subjects: []rbacv1.Subject{subject}}
+	g.Expect(client.Tracker().Add(shared)).To(Succeed())
+
+	text, err := Rollback.Revocation(t.Context(), client, opts)
+	g.Expect(names(decode(t, text, err))).To(ConsistOf(sets.List(own.bindingNames(t))))
+	g.Expect(log.String()).To(ContainSubstring("RoleBinding=vaultproof-base namespace=a"))
 }

@@ -80,10 +80,9 @@ func (a administrator) apply(manifests string) {
 
 func (a administrator) grant(args string) { a.apply(a.run("vaultproof setup "+args, "")) }
 
-// grantAsReleased applies the names of earlier releases, in which a service account's bindings and the objects of the
-// first nightly run had no suffix.
+// grantAsReleased applies the names of earlier releases, in which the objects of the first nightly run had no suffix.
 func (a administrator) grantAsReleased(args string) {
-	suffixes := regexp.MustCompile(`-for-\w+-\w{8}\n|(vaultproof-(?:nightly|artifacts|exports|settings))-` + firstVault + `\n`)
+	suffixes := regexp.MustCompile(`(vaultproof-(?:nightly|artifacts|exports|settings))-` + firstVault + `\n`)
 	a.apply(suffixes.ReplaceAllString(a.run("vaultproof setup "+args, ""), "${1}\n"))
 }
 
@@ -164,7 +163,7 @@ func TestSetupRevokesOneJob(t *testing.T) {
 	const alice, bob, in = "alice@vaultproof.test", "bob@vaultproof.test", " -n " + firstVault
 	g, a := NewWithT(t), newAdministrator(t)
 	a.grantAsReleased(nightlyOf(firstVault))
-	a.grantAsReleased("rollback" + in)
+	a.grant("rollback" + in)
 	for _, args := range []string{"rollback --user " + alice, "upgrade --user " + alice, "rollback --user " + bob} {
 		a.grant(args + in)
 	}
