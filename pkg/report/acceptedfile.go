@@ -15,8 +15,8 @@ import (
 )
 
 // LoadAccepted reads the accepted findings in the YAML file at path. An empty path means none. Each entry must name one
-// of ids, in any case; it is returned with the spelling in ids. The error for an unknown ID ends with hint, which should
-// say where the valid IDs are listed.
+// of ids or of [RemovedChecks], in any case; it is returned with their spelling. The error for an unknown ID ends with
+// hint, which should say where the valid IDs are listed.
 func LoadAccepted(path string, ids []string, hint string) ([]Acceptance, error) {
 	if path == "" {
 		return nil, nil
@@ -38,14 +38,19 @@ func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint 
 		if known < 0 {
 			known = slices.IndexFunc(ids, func(id string) bool { return strings.EqualFold(id, bounded.Trim(a.Check)) })
 		}
-		if known >= 0 {
+		removal := Removal(bounded.Trim(a.Check))
+		switch {
+		case known >= 0:
 			a.Check = ids[known]
+		case removal != "":
+			a.Check = strings.ToUpper(bounded.Trim(a.Check))
+			s.Warnf(entry+".check", "delete this entry, because %s", removal)
 		}
 		until, badDate := time.Parse("2006-1-2", strings.NewReplacer("/", "-", ".", "-").Replace(a.Until))
 		switch {
 		case a.Check == "":
 			return s.Errorf(entry+".check", "check is required: add the ID of the finding, such as check: %s", example(ids))
-		case known < 0:
+		case known < 0 && removal == "":
 			return s.Errorf(entry+".check", "unknown check %q: %s", a.Check, hint)
 		case s.Blank(entry + ".object"):
 			return s.Errorf(entry+".object", "object has no value for %s: set it, or remove the line to accept every object", a.Check)

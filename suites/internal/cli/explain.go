@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
@@ -117,6 +118,9 @@ func explain(id string) (explanation, error) {
 			Problem: r.Problem, Impact: r.Impact, Fix: r.Fix, Example: r.Example, OtherProblems: otherProblemsOf(c),
 			Budget: c.Budget.P95.Seconds(), MedianBudget: c.Budget.Median.Seconds(), Election: c.Budget.Election.Seconds(), Duration: c.Duration.Seconds(),
 		}, err
+	}
+	if removal := report.Removal(id); removal != "" {
+		return explanation{}, usageErrorf("%s", removal)
 	}
 	changes, err := upgrade.Changes("")
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // Budgets maps check IDs to their budgets.
@@ -71,6 +72,9 @@ func budgetsFormat(builtIn Budgets, own *Budgets) bounded.Format[map[string]stri
 			_, hasBudget := builtIn[id]
 			budget, err := parseBudget((*values)[key])
 			switch _, repeated := (*own)[id]; {
+			case lookup(id).Kind == "" && report.Removal(id) != "":
+				s.Warnf(key, "delete this line, because %s", report.Removal(id))
+				continue
 			case !hasBudget && lookup(id).Kind == "":
 				return s.Errorf(key, "unknown check %q: %s", key, listHint)
 			case repeated:

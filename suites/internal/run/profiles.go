@@ -13,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 //go:embed profiles.yaml
@@ -84,10 +85,15 @@ func loadProfiles(path string, checks []conformance.Check) (map[string][]string,
 			}
 			globs := (*own)[name]
 			for i, glob := range globs {
-				if members, ok := included[glob]; ok {
+				members, isProfile := included[glob]
+				entry, err := fmt.Sprintf("%s[%d]", name, i), requireMatch(glob, checks)
+				switch {
+				case isProfile:
 					(*own)[name] = slices.Concat((*own)[name], members)
-				} else if err := requireMatch(glob, checks); err != nil {
-					return s.Errorf(fmt.Sprintf("%s[%d]", name, i), "%q in profile %s: %v", glob, name, err)
+				case isRemoved(err):
+					s.Warnf(entry, "delete %q from profile %s, because %v", glob, name, err)
+				case err != nil:
+					return s.Errorf(entry, "%q in profile %s: %v", glob, name, err)
 				}
 			}
 			if !includesAny(globs) {
@@ -135,6 +141,8 @@ func requiredByProfile(profiles map[string][]string, profile string, checks []co
 		err = fmt.Errorf("profile %s %s", profile, includesNone)
 	case slices.ContainsFunc(globs, func(glob string) bool { return !strings.HasPrefix(glob, "!") && requireMatch(glob, checks) == nil }):
 		err = fmt.Errorf("profile %s excludes every check that it includes: remove an entry that starts with !", profile)
+	case slices.ContainsFunc(globs, func(glob string) bool { return !strings.HasPrefix(glob, "!") && isRemoved(requireMatch(glob, checks)) }):
+		err = fmt.Errorf("profile %s includes only checks that were removed: %s", profile, listHint)
 	default:
 		err = fmt.Errorf("profile %s requires no check that is compiled into this program: import the packages of its checks", profile)
 	}
@@ -147,7 +155,9 @@ func chosen(required []string, globs []string, checks []conformance.Check) ([]st
 		return required, nil
 	}
 	for _, glob := range globs { // a typo must not look like a check that ran
-		if err := requireMatch(glob, checks); err != nil {
+		err := requireMatch(glob, checks)
+		excludesRemoved := strings.HasPrefix(glob, "!") && isRemoved(err)
+		if err != nil && !excludesRemoved {
 			return nil, fmt.Errorf("--run-checks %s: %w", glob, err)
 		}
 	}
@@ -174,13 +184,30 @@ func (pl *planner) selectWritesCheck() {
 	}
 }
 
+// removedError is the error for a glob that matches only checks that were removed.
+type removedError struct{ id string }
+
+func (e removedError) Error() string { return report.Removal(e.id) }
+
+func isRemoved(err error) bool {
+	_, removed := errors.AsType[removedError](err)
+	return removed
+}
+
 // requireMatch returns an error if a glob, including an exclusion, matches no check.
 func requireMatch(glob string, checks []conformance.Check) error {
-	ids, err := match([]string{strings.TrimPrefix(glob, "!")}, checks)
-	if err == nil && len(ids) == 0 {
-		err = errors.New("no check matches: " + listHint)
+	globs := []string{strings.TrimPrefix(glob, "!")}
+	ids, err := match(globs, checks)
+	if err != nil || len(ids) > 0 {
+		return err
 	}
-	return err
+	for _, id := range slices.Sorted(maps.Keys(report.RemovedChecks)) {
+		ids, _ = match(globs, []conformance.Check{{ID: id}}) // an invalid glob matches nothing
+		if len(ids) > 0 {
+			return removedError{id}
+		}
+	}
+	return errors.New("no check matches: " + listHint)
 }
 
 // match returns the IDs that match any of the globs and none of the exclusions ("!"), ignoring case.
