@@ -59,6 +59,21 @@
     - {estimate: 7, run: TestSweepTornRekey|TestSweepLostLeadership|TestSweepOnePod}
     - {estimate: 7, run: TestSweepOldVaultTornRekey|TestSweepJoinAfterATornRekey}
 
+- name: lab
+  purpose: A first start that is killed at any step loses no key, and GCP auth admits only the listed accounts.
+  timeout: 50
+  needs: nothing
+  package: ./fixtures/lab
+  run: TestFull
+  pause: true
+  prepare: eval "$(go run ./fixtures/cmd/images -test-programs bin/programs)"
+  cases:
+    - {estimate: 5, run: TestFullMatrixShamir}
+    - {estimate: 5, run: TestFullMatrixKMS}
+    - {estimate: 5, run: TestFullMatrixOldVaultShamir}
+    - {estimate: 5, run: TestFullMatrixOldVaultKMS}
+    - {estimate: 0.5, run: TestFullAdminLogins}
+
 - name: robustness
   purpose: Random operations, faults and mistakes lose no keys and no write, and stop no Vault without its name.
   timeout: 50

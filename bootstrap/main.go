@@ -43,7 +43,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
-// buildID is a hash of the sources, set by the linker. It does not depend on build tags.
+// buildID is a hash of the sources, set by the linker.
 var buildID = "unknown"
 
 func main() {

@@ -34,11 +34,10 @@ var (
 	gkeDeployments = capacity{450, 600}
 )
 
-// The pods that checks create: the prober (pkg/probe), a lab (suites/internal/inspect/labpod), and a copy of a Vault pod with capped
-// requests (suites/bootstrap).
+// The pods that checks create: the prober (pkg/probe), and a copy of a Vault pod with capped requests
+// (suites/bootstrap).
 var (
 	prober    = capacity{250, 64}
-	labPod    = capacity{1, 512}
 	vaultCopy = capacity{350, 160}
 )
 
@@ -150,7 +149,7 @@ func TestAddOnsFitTheGKEServiceNodes(t *testing.T) {
 	traefik, err := traefik.Render(traefik.Options{Overlay: "gke"})
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(checkFit(allocatable(t, "cluster.tf", `services = \{\s*machine`),
-		gkeDaemonSets, gkeDeployments, prober, labPod,
+		gkeDaemonSets, gkeDeployments, prober,
 		requestsOf(podOf(t, chaos, "DaemonSet", "chaos-daemon")),
 		requestsOf(podOf(t, chaos, "Deployment", "chaos-controller-manager")),
 		requestsOf(podOf(t, traefik, "Deployment", "traefik")),

@@ -23,9 +23,8 @@ type catalogue struct {
 	bootstrap, supervisor                      *component
 	secretManager, prober, networkBin          *component
 	// release is the version of the programs in kubernetes.
-	release         kubernetesRelease
-	loader          *component
-	failpoints, lab *component
+	release kubernetesRelease
+	loader  *component
 }
 
 const nested = "deploy/images/"
@@ -96,13 +95,6 @@ func newCatalogue(root string) catalogue {
 		prober: goBinary{
 			name: "prober", version: OwnVersion, packages: []string{"./pkg/probe/cmd/prober"}, own: true,
 			install: bin("prober"), optimized: true,
-		}.component(root),
-		failpoints: goBinary{
-			name: "bootstrap-failpoints", version: OwnVersion, packages: []string{"./bootstrap"}, own: true, stamp: true, tags: "failpoints",
-			install: bin("bootstrap-failpoints"), optimized: true,
-		}.component(root),
-		lab: goBinary{
-			name: "lab", version: OwnVersion, packages: []string{"./fixtures/cmd/lab"}, own: true, stamp: true, install: bin("lab"),
 		}.component(root),
 		secretManager: ownBinary(root, "secretmanager", "fixtures/secretmanager/cmd/secretmanager"),
 		networkBin:    ownBinary(root, "network", "fixtures/network/cmd/network"),

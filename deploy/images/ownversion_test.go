@@ -120,7 +120,7 @@ func TestChangedSourcesRequireNewVersion(t *testing.T) {
 		t.Fatalf("only a test was added: %v", err)
 	}
 	for _, name := range []string{
-		"bootstrap/main.go", "bootstrap/internal/failpoint/on.go", "pkg/probe/cmd/prober/main.go", "fixtures/cmd/lab/main.go", "fixtures/network/cmd/network/main.go",
+		"bootstrap/main.go", "pkg/probe/cmd/prober/main.go", "fixtures/network/cmd/network/main.go",
 		"fixtures/secretmanager/cmd/secretmanager/main.go", "fixtures/tenant/cmd/tenantapp/main.go", "suites/internal/run/profiles.yaml", "go.sum",
 		"bootstrap/internal/supervisor/watch.go",
 	} {

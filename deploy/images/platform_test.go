@@ -29,7 +29,7 @@ func TestMacOSPublishesWhatGoCompiles(t *testing.T) {
 	defer func(system string) { child.HostOS = system }(child.HostOS)
 	child.HostOS = "darwin"
 	for _, arch := range Architectures {
-		for _, ref := range []string{BootstrapRef, ProberRef, LabRef, TenantAppRef, SuitesRef} {
+		for _, ref := range []string{BootstrapRef, ProberRef, TenantAppRef, SuitesRef} {
 			if _, err := toArch(t, ref, arch); err != nil {
 				t.Errorf("%s for %s: %v", ref, arch, err)
 			}

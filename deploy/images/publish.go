@@ -35,7 +35,6 @@ func Publishable() []Published {
 		{Ref: BootstrapRef, For: "the stack", Own: true},
 		{Ref: DefaultTraefikRef, For: "the ingress"},
 		{Ref: ProberRef, For: "the suites", Own: true},
-		{Ref: LabRef, For: "the suites, for BOOT-03", Own: true},
 		{Ref: TenantAppRef, For: "the suites, for tenants", Own: true},
 		{Ref: SuitesRef, For: "nightly runs", Own: true},
 		{Ref: ChaosControllerRef, For: "Chaos Mesh"},

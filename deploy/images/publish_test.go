@@ -62,7 +62,7 @@ func TestEveryImageThatIsNamedIsPublished(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, want := range []string{DefaultVaultRef, BootstrapRef, DefaultTraefikRef, ProberRef, LabRef, SuitesRef} {
+	for _, want := range []string{DefaultVaultRef, BootstrapRef, DefaultTraefikRef, ProberRef, SuitesRef} {
 		if !found[kube.OfficialName(want)] {
 			t.Errorf("nothing was found that names %s: are the sources read as they should be?", want)
 		}

@@ -66,8 +66,6 @@ type Case struct {
 	// RoutingDelay is how much longer than usual this cluster takes to apply a change of a Service. A fault that must
 	// outlast the failover has to be held that much longer.
 	RoutingDelay time.Duration
-	// Proofs is a directory with stored test results for sidecar builds. It is empty if none is configured.
-	Proofs string
 	// ID identifies the run, and is a label on every object that the run creates. Dir is the run's directory.
 	ID, Dir string
 
@@ -139,7 +137,7 @@ func (r *Case) Waited(what report.Wait, began time.Time) {
 	r.measurements[string(what)] += waited.Seconds()
 }
 
-// Image returns the reference from which the cluster pulls an official image, such as vaultproof/lab:v0.13.0.
+// Image returns the reference from which the cluster pulls an official image, such as vaultproof/prober:v0.13.0.
 func (r *Case) Image(official string) string { return kube.InRegistry(r.Registry, official) }
 
 // Fault records a fault for the report.

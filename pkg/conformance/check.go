@@ -79,12 +79,10 @@ type Check struct {
 	// Last runs the check after all others, because it evaluates the entire run or waits for something that takes
 	// longer than the other checks.
 	Last bool
-	// InjectsFaults marks a Last check that injects faults. It runs before the Last checks that evaluate the entire run.
-	InjectsFaults bool
 	// RepeatAfterFaults evaluates a read-only check again at the end of a run that injected faults.
 	RepeatAfterFaults bool
-	// Concurrency determines which checks may run in parallel with a Conformance check: [ReadOnly], [OwnPods] or
-	// [OwnVault]. The default is safe but slow: the check runs alone.
+	// Concurrency determines which checks may run in parallel with a Conformance check: [ReadOnly] or [OwnPods].
+	// The default is safe but slow: the check runs alone.
 	Concurrency Concurrency
 	// Needs lists the traits that Vault must have for the check to apply.
 	Needs Need
@@ -195,7 +193,7 @@ func (c Check) validate(kind string) error {
 		return fmt.Errorf("check %s: MeasuredWithout must be a subset of Needs", c.ID)
 	case c.Remediation.Risk < 0 || c.Remediation.Risk > RiskSafeguard:
 		return fmt.Errorf("check %s: unknown Remediation.Risk %d", c.ID, c.Remediation.Risk)
-	case c.Concurrency < Disturbs || c.Concurrency > OwnVault:
+	case c.Concurrency < Disturbs || c.Concurrency > OwnPods:
 		return fmt.Errorf("check %s: unknown Concurrency %d", c.ID, c.Concurrency)
 	case c.Concurrency != Disturbs && (kind == Chaos || c.Last):
 		return fmt.Errorf("check %s injects faults or sets Last, so it cannot run in parallel: remove its Concurrency", c.ID)

@@ -45,7 +45,7 @@ func (c Entry) Disruption(t target.Traits) string {
 
 // InjectsFault reports whether a check does more than restart a standby.
 func (c Entry) InjectsFault() bool {
-	return c.Check.Breaks != "" || c.Kind == Chaos && (!c.Check.Last || c.Check.InjectsFaults)
+	return c.Check.Breaks != "" || c.Kind == Chaos && !c.Check.Last
 }
 
 // MayDisrupt reports whether the check restarts or breaks a Vault that has the traits for it.
@@ -102,14 +102,10 @@ const (
 	// PrivilegedPods marks a check that uses Chaos Mesh or the host network for only a part, or has a weaker fallback.
 	// The unprivileged profiles exclude it, and the failover profile still runs it.
 	PrivilegedPods
-	// LabImage is the image that runs disposable Vault servers in a pod.
-	LabImage
-	// CrashProofs are the crash test results of the sidecar's build; see Options.Proofs.
-	CrashProofs
 )
 
 // Concurrency describes how a check uses the target, and therefore which checks may run in parallel with it. Checks
-// of different classes never overlap, except for OwnVault.
+// of different classes never overlap.
 type Concurrency int
 
 const (
@@ -122,8 +118,4 @@ const (
 	// OwnPods marks a check that works in its own test pods and does not change Vault. These checks run in
 	// parallel after the ReadOnly checks, which could mistake a test pod for a Vault pod.
 	OwnPods
-	// OwnVault marks a check that starts its own Vault and shares only CPU time with the target. It starts with
-	// the first check that runs alone, which leaves most of the CPU idle. It must finish before the first fault,
-	// so that it does not affect the measured outages.
-	OwnVault
 )

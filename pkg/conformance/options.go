@@ -157,9 +157,6 @@ type FixtureOptions struct {
 	// CustodyAdmin and KindCluster identify the test key store and the kind cluster, which let checks inject the key
 	// store and node faults that the Kubernetes API cannot.
 	CustodyAdmin, KindCluster string
-	// Proofs is a directory of crash test results for builds of the sidecar, as `vaultproof certify` and the lab
-	// write them. Empty means that only the results of earlier runs are used.
-	Proofs string
 	// TestNamespace is the UID of the namespace that package vaulttest created for its own stack. It proves that the
 	// Vault in that namespace was created for testing, which permits irreversible steps.
 	TestNamespace types.UID

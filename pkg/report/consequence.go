@@ -32,7 +32,7 @@ var (
 	// dataRiskByID has the checks whose category does not show whether they protect against loss or disclosure.
 	dataRiskByID = map[string]Consequence{
 		"BOOT-02": DataLoss, // the unseal keys are never stored
-		"BOOT-03": DataLoss,
+		"BOOT-03": DataLoss, // in the reports of earlier releases
 		"BOOT-05": DataLoss,
 		"BOOT-06": DataLoss, // a second initialization
 		"OPS-35":  Exposure, // credentials outlive their leases

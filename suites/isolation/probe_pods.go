@@ -33,8 +33,7 @@ const (
 	// probePodLabel distinguishes the probe pods of a run.
 	probePodLabel = "vaultproof.dev/guest"
 
-	// probePodTimeout limits a probe pod's run, including its start. The node may have to pull its image, and the
-	// sidecar's crash matrix may be running concurrently on two cores.
+	// probePodTimeout limits a probe pod's run, including its start. The node may have to pull its image.
 	probePodTimeout = 4 * time.Minute
 	// probeLogLimit is the number of bytes read from its log, which has a line for each endpoint.
 	probeLogLimit = 1 << 20

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
@@ -137,7 +136,7 @@ func (v *Vault) measure(t T, m *measurement) (results map[string]Result) {
 		}
 		m.isApplication = v.usage.applicationOf(t)
 		if v.kind != nil {
-			_, _, err := v.kind.Prepare(ctx, conformance.Options{}, lifecycle.Needs{Unused: images.Lab})
+			_, _, err := v.kind.Prepare(ctx, conformance.Options{}, lifecycle.Needs{})
 			if err != nil {
 				return err
 			}

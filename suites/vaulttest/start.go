@@ -188,9 +188,9 @@ func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
 	if err := cluster.CheckDocker(ctx); err != nil && !v.opts.SetUpMachine {
 		return err
 	}
-	needed, unused := timeToReuse, images.Lab
+	needed, needs := timeToReuse, lifecycle.Needs{}
 	if _, err := v.env.Kubeconfig(); err != nil {
-		needed, unused = timeToCreate, unused|images.ChaosMesh // until the first fault
+		needed, needs.Unused = timeToCreate, images.ChaosMesh // until the first fault
 	}
 	disposable, err := v.reserve(ctx, needed)
 	if err != nil {
@@ -206,7 +206,7 @@ func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
 	}
 	v.run.Namespace, v.run.ClusterName = v.env.Namespace(), v.kind.Cluster
 	v.run.Yes = true // this Vault has no real clients
-	v.run, _, err = v.kind.Prepare(ctx, v.run, lifecycle.Needs{Unused: unused})
+	v.run, _, err = v.kind.Prepare(ctx, v.run, needs)
 	return err
 }
 

@@ -130,11 +130,9 @@ func TestForbiddenClusterIsAnInfrastructureFailure(t *testing.T) {
 
 func TestOnlyTheNeededImagesAreBuilt(t *testing.T) {
 	for args, want := range map[string]images.Parts{
-		"":                     0,
-		"--profile smoke":      images.ChaosMesh | images.Lab,
-		"--profile failover":   images.Lab,
-		"--run-checks BOOT-03": images.ChaosMesh,
-		"--run-checks TEN-10":  images.ChaosMesh,
+		"":                   0,
+		"--profile smoke":    images.ChaosMesh,
+		"--profile failover": 0,
 	} {
 		if _, n, err := planOf(t, args); err != nil || n.Unused != want {
 			t.Errorf("%q: unused parts %b (%v), want %b", args, n.Unused, err, want)

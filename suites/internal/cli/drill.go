@@ -131,7 +131,7 @@ func (d *drillCall) runFromManifests(ctx context.Context) error {
 	case len(d.opts.Rehearsal.Keys) == 0:
 		return usageErrorf("--manifests requires --keys-file with the unseal keys of the backup")
 	}
-	d.Env.Omit(images.ChaosMesh | images.Lab)
+	d.Env.Omit(images.ChaosMesh)
 	about := report.Target{Cluster: d.Cluster, Context: "kind-" + d.Cluster, Namespace: s.Namespace()}
 	r := drill.FromManifests(ctx, d.opts, about, func(use func(*target.Target)) error {
 		err := d.inSandbox(ctx, s, d.manifests, func() error {

@@ -20,7 +20,7 @@ var flagGroups = []struct{ title, names string }{
 	{"Common flags", "profile to config example context kubeconfig namespace token-from-env dry-run yes output help"},
 	{"Target flags", "target token-file break-glass cluster-name custody-endpoint"},
 	{"Upgrade flags", "changes test-pod check-only certify test-command snapshot from-snapshot force pod-timeout timeout allow-seal-access seal-address seal-secret"},
-	{"Check and fault flags", "list run-checks faults hold profiles fault trials seed load walk unseal replace-volume renew-certificate restart-only-pod test-logins via-ingress proofs"},
+	{"Check and fault flags", "list run-checks faults hold profiles fault trials seed load walk unseal replace-volume renew-certificate restart-only-pod test-logins via-ingress"},
 	{"Alert flags", "prometheus prometheus-token-file expect-alerts stop-if"},
 	{"Verdict flags", "accepted write-accepted budgets outage baseline require-promises fail-on-slowdown trend-since"},
 	{"Report flags", "artifacts keep json junit evidence key metrics-file pushgateway webhook"},

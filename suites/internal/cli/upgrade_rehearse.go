@@ -210,7 +210,7 @@ func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, ba
 	if rehearsal.Upgrade, err = rehearsal.Sandbox.PlanUpgrade(ctx, next); err != nil {
 		return fmt.Errorf("--manifests: %w", withSandboxCode(err))
 	}
-	u.Env.Omit(images.ChaosMesh | images.Lab)
+	u.Env.Omit(images.ChaosMesh)
 	return u.inSandbox(ctx, rehearsal.Sandbox, m, func() error {
 		if err := u.setUp(u.Env.UpWithoutStack)(ctx); err != nil {
 			return coded{err, exitInfrastructure}

@@ -131,8 +131,6 @@ func flagsOf(o *conformance.Options) []*runFlag {
 			"`URL` of the admin API of a test key store (default: the one of vaultproof's kind cluster)"),
 		stringFlag(&o.KindCluster, "kind-cluster", "`NAME` of a kind cluster created by vaultproof whose nodes may be powered off "+
 			"(default: --cluster-name, if vaultproof created that cluster)"),
-		stringFlag(&o.Proofs, "proofs", "`DIR` with crash test results for this build of the sidecar, which BOOT-03 then reuses "+
-			"(default: earlier runs in --artifacts; on the kind cluster, certify creates them)"),
 		stringFlag(&o.Tenants.Kubeconfig, "tenant-kubeconfig",
 			"kubeconfig `FILE` of the tenant cluster; the tenancy checks are skipped without one"),
 		stringFlag(&o.Tenants.Terraform, "terraform", "`PATH` of the terraform or tofu binary that provisions tenants (default: from $PATH)"),

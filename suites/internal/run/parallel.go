@@ -75,12 +75,9 @@ func (c *parallelRunner) start(m conformance.Concurrency) {
 // waitForConflicts waits for the checks that must not overlap with next.
 func (c *parallelRunner) waitForConflicts(ctx context.Context, next registered) {
 	for m := range c.byConcurrency {
-		if waitsFor(next, m) {
+		if m != next.Check.Concurrency {
 			c.wait(ctx, c.byConcurrency[m])
 		}
-	}
-	if next.Kind == conformance.Conformance && !next.Check.Last && next.Check.Concurrency == conformance.Disturbs {
-		c.start(conformance.OwnVault) // the next check mostly waits for pods, one at a time
 	}
 }
 

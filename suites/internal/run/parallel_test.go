@@ -134,18 +134,17 @@ func TestABrokenParallelCheckDoesNotAffectOthers(t *testing.T) {
 
 func TestDisruptiveChecksRunExclusively(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		looking, apart := time.Minute, 150*time.Second
+		looking := time.Minute
 		lasts := func(d time.Duration) conformance.Body {
 			return func(ginkgo.SpecContext, *conformance.Case) error { time.Sleep(d); return nil }
 		}
 		read := checkOf("ACT-01", conformance.ReadOnly, lasts(looking))
 		own := checkOf("TLS-08", conformance.OwnPods, lasts(looking))
-		lab := checkOf("BOOT-03", conformance.OwnVault, lasts(apart))
 		restart := checkOf("BOOT-04", conformance.Disturbs, nil)
 		chaos := registered{Check: good(), Kind: conformance.Chaos}
 		last := checkOf("OPS-07", conformance.Disturbs, nil)
 		last.Check.Last = true
-		s := runWithParallel(t, read, own, lab)
+		s := runWithParallel(t, read, own)
 		began := time.Now()
 		at := func(want time.Duration, what string) {
 			t.Helper()
@@ -161,23 +160,12 @@ func TestDisruptiveChecksRunExclusively(t *testing.T) {
 		s.checker.parallel.start(conformance.OwnPods)
 		s.checker.parallel.waitForConflicts(t.Context(), restart)
 		at(2*looking, "a standby is restarted")
-		if _, ended := s.results.result(lab.Check.ID); ended {
-			t.Error("the lab has ended")
-		}
 		s.checker.parallel.waitForConflicts(t.Context(), chaos)
-		at(2*looking+apart, "a fault is injected")
+		at(2*looking, "a fault is injected")
 		s.checker.parallel.waitForConflicts(t.Context(), last)
-		at(2*looking+apart, "the run is evaluated")
-		s.mustEnd(t, "BOOT-03", report.Passed, "")
+		at(2*looking, "the run is evaluated")
+		s.mustEnd(t, "TLS-08", report.Passed, "")
 	})
-}
-
-func TestAFaultDoesNotStartTheLab(t *testing.T) {
-	s := runWithParallel(t, checkOf("BOOT-03", conformance.OwnVault, passes))
-	s.checker.parallel.waitForConflicts(t.Context(), registered{Check: good(), Kind: conformance.Chaos})
-	if _, ended := s.results.result("BOOT-03"); ended {
-		t.Error("it ran")
-	}
 }
 
 func TestInterruptCancelsAllParallelChecks(t *testing.T) {
@@ -191,8 +179,7 @@ func TestInterruptCancelsAllParallelChecks(t *testing.T) {
 			})
 			return hangs(ctx, r)
 		}
-		lab := checkOf("BOOT-03", conformance.OwnVault, body)
-		checks := []registered{lab}
+		checks := []registered{checkOf("TLS-08", conformance.OwnPods, body)}
 		for i := range maxParallel + 3 {
 			checks = append(checks, checkOf(fmt.Sprintf("ACT-%02d", i), conformance.ReadOnly, body))
 		}
@@ -200,7 +187,7 @@ func TestInterruptCancelsAllParallelChecks(t *testing.T) {
 		s.plan.selected = []string{"ACT-10"}
 		ctx, interrupt := context.WithCancelCause(t.Context())
 		time.AfterFunc(time.Second, func() { interrupt(errors.New("Interrupted by User")) })
-		s.checker.parallel.start(conformance.OwnVault)
+		s.checker.parallel.start(conformance.OwnPods)
 		s.checker.parallel.await(ctx, checks[1])
 		if err := s.checker.parallel.close(t.Context()); err != nil {
 			t.Error(err)
@@ -305,8 +292,6 @@ func TestCaseIsSafeForManyGoroutines(t *testing.T) {
 func TestPhasesAreInOrder(t *testing.T) {
 	last := checkOf("OPS-07", conformance.Disturbs, nil)
 	last.Check.Last = true
-	strikes := checkOf("OPS-04", conformance.Disturbs, nil)
-	strikes.Check.Last, strikes.Check.InjectsFaults = true, true
 	ofTenants := checkOf("TEN-01", conformance.Disturbs, nil)
 	ofTenants.Check.Last, ofTenants.Check.Area = true, tenancyArea
 	judgesLoad := ofTenants
@@ -316,7 +301,7 @@ func TestPhasesAreInOrder(t *testing.T) {
 	}
 	order := []registered{
 		checkOf("ACT-01", conformance.ReadOnly, nil), checkOf("TLS-08", conformance.OwnPods, nil), checkOf("BOOT-04", conformance.Disturbs, nil),
-		checkOf("BOOT-03", conformance.OwnVault, nil), {Check: good(), Kind: conformance.Chaos}, strikes, last,
+		{Check: good(), Kind: conformance.Chaos}, last,
 	}
 	if !slices.IsSortedFunc(order, func(a, b registered) int { return priority(b) - priority(a) }) {
 		t.Error("the priorities are not in order")
@@ -324,7 +309,7 @@ func TestPhasesAreInOrder(t *testing.T) {
 	for name, edit := range map[string]func(*conformance.Check){
 		"a parallel fault":       func(c *conformance.Check) { c.Concurrency = conformance.ReadOnly },
 		"a parallel Last check":  func(c *conformance.Check) { c.Concurrency, c.Last = conformance.OwnPods, true },
-		"an unknown concurrency": func(c *conformance.Check) { c.Concurrency = conformance.OwnVault + 1 },
+		"an unknown concurrency": func(c *conformance.Check) { c.Concurrency = conformance.OwnPods + 1 },
 	} {
 		c := good()
 		edit(&c)

@@ -122,9 +122,7 @@ func (pl *planner) addLasting(p *Plan, running []registered) {
 			"another pod may be active")
 	}
 	if pl.access.writes {
-		startsPods := slices.ContainsFunc(running, func(c registered) bool {
-			return c.Kind == conformance.Chaos || c.Check.Uses&conformance.LabImage != 0
-		})
+		startsPods := slices.ContainsFunc(running, func(c registered) bool { return c.Kind == conformance.Chaos })
 		switch {
 		case pl.access.keyStore:
 			p.Lasting = append(p.Lasting, "namespace "+target.SystemNamespace+" and its ServiceAccount "+target.RunnerAccount+

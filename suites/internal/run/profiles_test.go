@@ -75,7 +75,7 @@ func TestRunChecksMatchesAnyCase(t *testing.T) {
 
 func TestUnprivilegedProfilesFollowUses(t *testing.T) {
 	checks := checksNamed("RES-91", "RES-92", "RES-93", "RES-94")
-	checks[1].Uses, checks[2].Uses, checks[3].Uses = conformance.ChaosMesh, conformance.PrivilegedPods, conformance.LabImage
+	checks[1].Uses, checks[2].Uses, checks[3].Uses = conformance.ChaosMesh, conformance.PrivilegedPods, conformance.KindCluster
 	withCatalogue(t, checks...)
 	for profile, want := range map[string]string{
 		"unprivileged": "RES-91 RES-94", "cluster-unprivileged": "RES-91 RES-94", "any": "RES-91 RES-92 RES-93 RES-94", "cluster": "RES-91 RES-92 RES-93 RES-94",

@@ -154,8 +154,8 @@ func TestImagesFromARegistryMirror(t *testing.T) {
 			t.Errorf("%s: the prober is %s (%v), want %s", args, proberImageOf(o), err, want)
 		}
 	}
-	if got := (&conformance.Case{Registry: "registry.test"}).Image("vaultproof/lab:v0.1.0"); got != "registry.test/vaultproof/lab:v0.1.0" {
-		t.Errorf("the lab is %s", got)
+	if got := (&conformance.Case{Registry: "registry.test"}).Image("vaultproof/prober:v0.1.0"); got != "registry.test/vaultproof/prober:v0.1.0" {
+		t.Errorf("the image is %s", got)
 	}
 	if _, err := flags(t, "-registry", "https://registry.test"); err == nil || !strings.Contains(err.Error(), "-registry") {
 		t.Errorf("a registry with a protocol: %v", err)

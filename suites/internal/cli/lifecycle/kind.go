@@ -66,11 +66,6 @@ func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) 
 		k.Env.Omit(n.Unused)
 	}
 	k.Env.Include(^n.Unused)
-	if n.Proofs && k.Sandbox == nil { // first, while nothing is being measured
-		if opts.Proofs, err = k.Env.Proofs(ctx); err != nil {
-			return err
-		}
-	}
 	if err := k.deploy(ctx, n); err != nil {
 		return err
 	}
@@ -148,7 +143,6 @@ func (u unusedTenants) Wake(ctx context.Context) error { return u.Resume(ctx) }
 // Needs lists what a run requires in addition to the kind cluster and its Vault.
 type Needs struct {
 	Tenants bool // the tenant cluster
-	Proofs  bool // crash test results for the sidecar's build
 	Unused  images.Parts
 }
 
@@ -156,16 +150,6 @@ type Needs struct {
 func NeedsOf(opts conformance.Options, selected []string) (n Needs) {
 	n.Tenants = opts.Namespace == stack.DefaultNamespace && opts.TargetFile == "" && opts.Tenants.Kubeconfig == "" &&
 		slices.ContainsFunc(selected, func(id string) bool { return strings.HasPrefix(id, "TEN-") })
-	var uses conformance.Capabilities
-	for _, check := range conformance.Checks() {
-		if slices.Contains(selected, check.ID) {
-			uses |= check.Uses
-		}
-	}
-	n.Proofs = opts.Proofs == "" && uses&conformance.CrashProofs != 0
-	if uses&conformance.LabImage == 0 {
-		n.Unused |= images.Lab
-	}
 	if len(run.Faults(selected)) == 0 {
 		n.Unused |= images.ChaosMesh
 	}

@@ -81,7 +81,6 @@ func createSite(ctx context.Context, t *testing.T, w *workstation) (_ *site, des
 	t.Cleanup(destroy)
 	env, err := environment.New(environment.Options{Cluster: name, Images: kindenv.Mode(t), Progress: os.Stderr})
 	harness.Must(t, err)
-	env.Omit(images.Lab)
 	_, _, err = env.Cluster(ctx)
 	harness.Must(t, err)
 	_, err = env.Vault(ctx, images.PortableVault)

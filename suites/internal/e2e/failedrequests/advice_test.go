@@ -56,7 +56,7 @@ var allAdvice = []advice{
 	{checks: "ACT-12", harmless: "it changes only the client", elsewhere: "it is Go code for a client"},
 
 	{checks: "BOOT-01", breaks: "its data is deleted", commands: removeDeadPeer},
-	{checks: "BOOT-02 BOOT-03 BOOT-04 BOOT-05 BOOT-06 BOOT-14 BOOT-15 BOOT-16", harmless: onlyTheUnsealer},
+	{checks: "BOOT-02 BOOT-04 BOOT-05 BOOT-06 BOOT-14 BOOT-15 BOOT-16", harmless: onlyTheUnsealer},
 	{checks: "BOOT-07", breaks: "the leases that it created", commands: revokeStoredRoot},
 	{checks: "BOOT-08", breaks: "child tokens", commands: revokeRootAsOrphan},
 	{checks: "BOOT-08", breaks: "child tokens", commands: revokeRootByAccessor},
@@ -163,7 +163,7 @@ var allAdvice = []advice{
 	{checks: "RES-17", harmless: "it kills only a Vault that no longer serves"},
 
 	{checks: "TEN-01 TEN-02", breaks: "no longer log in"},
-	{checks: "TEN-03 TEN-04 TEN-05 TEN-07 TEN-09 TEN-10", harmless: "it removes only access that the Terraform module does not grant"},
+	{checks: "TEN-03 TEN-04 TEN-05 TEN-07 TEN-09", harmless: "it removes only access that the Terraform module does not grant"},
 	{checks: "TEN-06 TEN-08", harmless: onlyAdds},
 	{checks: "TEN-11 TEN-13", harmless: onlyInvestigates},
 	{checks: "TEN-12", harmless: restoresState},

@@ -290,8 +290,6 @@ func declaredExclusion(c conformance.Check) string {
 		return "evaluates an entire run"
 	case c.Effect() != conformance.EffectNone:
 		return "disrupts Vault and observes the recovery"
-	case c.Uses&conformance.LabImage != 0:
-		return "runs Vault in test pods"
 	case c.Area == "tenancy":
 		return "needs a tenant cluster, or Terraform and a Vault it changes"
 	}
