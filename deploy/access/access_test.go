@@ -84,7 +84,7 @@ func TestRolesCoverTheCode(t *testing.T) {
 		"failover": {
 			parts: Failover.WithChaosMesh().WithKeyStore(),
 			sources: []string{
-				"suites/internal/inspect/alert", "pkg/conformance", "suites/internal/run", "pkg/fault", "pkg/kube", "pkg/probe", "pkg/target", "pkg/trial",
+				"pkg/conformance", "suites/internal/run", "pkg/fault", "pkg/kube", "pkg/probe", "pkg/target", "pkg/trial",
 				"suites/routing", "suites/resilience", "suites/rehearsal", "suites/internal/inspect/standby", "suites/internal/inspect/nextstart",
 			},
 			without: []string{"/patchdenied.go", "/loginrole.go", "/rehearsalcopies.go", "/reh_02_", "/nextstart/jobs.go"},

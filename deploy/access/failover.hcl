@@ -1,10 +1,5 @@
 # For `vaultproof failover`, with base.hcl and load.hcl. `--test-logins` requires an admin token.
 
-# Record metrics with a token of their own.
-path "sys/policies/acl/vaultproof-metrics*" { capabilities = ["create", "read", "update", "delete"] }
-path "auth/token/roles/vaultproof-metrics*" { capabilities = ["create", "read", "update", "delete"] }
-path "auth/token/create/vaultproof-metrics*" { capabilities = ["update"] }
-
 # With `--unseal` and one pod, verify the unseal keys by generating a root token. These rules grant no token without the
 # keys, and Vault before 2.0 allows the requests to everyone.
 path "sys/generate-root/attempt" { capabilities = ["read", "update", "delete"] }

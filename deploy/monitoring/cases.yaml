@@ -1,6 +1,7 @@
 # Test cases for the alert rules, in the series notation of Prometheus rule tests, with one sample
 # every 15 s: "1x4" is five samples of 1, "0+1x4" counts up, "_" is a missing sample, and "stale"
 # ends a series. "fires" is when the alert first fires; without it, the alert must not fire.
+# cases_test.go runs them with promtool.
 interval: 15s
 cases:
   - name: a pod stays sealed

@@ -1,20 +1,16 @@
-package alert
+package monitoring
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/testkit/testalerts"
 )
 
-func stock(t *testing.T) Rules {
-	t.Helper()
-	rules, err := Stock()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return rules
-}
+func stock(t *testing.T) testalerts.Rules { return testalerts.Parse(t, read(t, RulesFile)) }
 
 // A rolling update, a handover, sequential restarts and an idle fleet do not fire any alert.
 func TestPlannedOperationsDoNotAlert(t *testing.T) {
@@ -31,9 +27,10 @@ func TestPlannedOperationsDoNotAlert(t *testing.T) {
 		"an update that pulls": rollout(30),
 		"a slow update":        rollout(50),
 	} {
-		if alerts := f.alerts(t, stock(t)); len(alerts) > 0 {
-			t.Errorf("%s: %v fired, want none", name, alerts)
-		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			NewWithT(t).Expect(f.fires(t, stock(t))).To(Succeed())
+		})
 	}
 }
 
@@ -66,30 +63,29 @@ func TestFailuresAlert(t *testing.T) {
 		"no pod is elected":            {leaderless, "VaultNoActive"},
 		"a new pod does not start":     {stuck, "VaultPodUnreachable VaultQuorumAtRisk"},
 	} {
-		if got := strings.Join(c.fleet.alerts(t, stock(t)), " "); got != c.want {
-			t.Errorf("%s: %s fired, want %s", name, got, c.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			NewWithT(t).Expect(c.fleet.fires(t, stock(t), strings.Fields(c.want)...)).To(Succeed())
+		})
 	}
 }
 
 // The positive control: the simulation detects rules that fire too early, or that count a pod twice after its address
 // changes.
 func TestShortWaitsCauseFalseAlerts(t *testing.T) {
-	rules := stock(t)
-	for i := range rules {
-		rules[i].For = min(rules[i].For, 30*time.Second)
-	}
-	alerts := rollout(30).alerts(t, rules)
-	for _, want := range []string{"VaultPodUnreachable", "VaultQuorumAtRisk", "VaultSilent"} {
-		if !slices.Contains(alerts, want) {
-			t.Errorf("with waits of 30 s an update fires %v, want %s among them", alerts, want)
+	t.Parallel()
+	g, rules := NewWithT(t), stock(t)
+	for i, rule := range rules {
+		if rule.For != "" {
+			rules[i].For = min(duration(t, rule.For), 30*time.Second).String()
 		}
 	}
-	byAddress, err := Parse([]byte(`groups: [{name: g, rules: [{alert: ByAddress, for: 5m, expr: '2 * (count(vaultproof_vault_up == 1) - 1) <= count(max_over_time(up{job="vault-sidecar"}[1h]))'}]}]`))
-	if err != nil {
-		t.Fatal(err)
+	err := rollout(30).fires(t, rules)
+	for _, want := range []string{"VaultPodUnreachable", "VaultQuorumAtRisk", "VaultSilent"} {
+		g.Expect(err).To(MatchError(ContainSubstring(`alertname="%s"`, want)), "with waits of 30 s, an update fires it")
 	}
-	if alerts := rollout(5).alerts(t, byAddress); len(alerts) == 0 {
-		t.Error("a rule that counts pods by address did not fire after an update: the simulated pods keep their addresses")
-	}
+	byAddress := testalerts.Rules{{
+		Alert: "ByAddress", For: "5m", Expr: `2 * (count(vaultproof_vault_up == 1) - 1) <= count(max_over_time(up{job="vault-sidecar"}[1h]))`,
+	}}
+	g.Expect(rollout(5).fires(t, byAddress, "ByAddress")).To(Succeed(), "the simulated pods must get new addresses")
 }

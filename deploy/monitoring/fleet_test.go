@@ -1,18 +1,28 @@
-package alert
+package monitoring
 
 import (
 	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/prometheus/model/labels"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testalerts"
 )
 
-// scrapeEvery is the scrape interval, in seconds, that the "for" durations of the stock rules assume.
-const scrapeEvery = 15
+const (
+	// scrapeEvery is the scrape interval, in seconds, that the "for" durations of the stock rules assume.
+	scrapeEvery = 15
+	// staleAfter is how many seconds Prometheus keeps the last values of a removed target: 2.1 intervals (scrape.go,
+	// endOfRunStaleness).
+	staleAfter = 32
+
+	// The jobs that the rules refer to.
+	sidecarJob, vaultJob = "vault-sidecar", "vault"
+)
 
 // found is the result of scraping one target.
 type found struct {
@@ -94,99 +104,95 @@ func (f fleet) vault(name string, second int) found {
 	return is
 }
 
-// scraped returns the series that Prometheus would have for the fleet; phase shifts its scrapes. As in Prometheus, the last
-// values of a removed target remain for 2.1 intervals (scrape.go, endOfRunStaleness).
-func (f fleet) scraped(phase int) *Series {
-	series := NewSeries()
+// scraped returns the series that Prometheus would have for the fleet, with one value for each second. phase shifts its
+// scrapes, and delay all series.
+func (f fleet) scraped(phase, delay int) map[string]string {
+	all := samples{}
 	for i, pod := range slices.Sorted(maps.Keys(f.pods)) {
-		sidecar := &scrapes{series: series, job: SidecarJob, pod: pod}
-		vault := &scrapes{series: series, job: VaultJob, pod: pod}
+		sidecar := &scrapes{samples: all, job: sidecarJob, pod: pod}
+		vault := &scrapes{samples: all, job: vaultJob, pod: pod}
 		for second := (phase + 5*i) % scrapeEvery; second < f.seconds; second += scrapeEvery {
-			sidecar.take(second, f.pod(pod, second))
-			vault.take(second, f.vault(pod, second))
+			sidecar.take(second+delay, f.pod(pod, second))
+			vault.take(second+delay, f.vault(pod, second))
 		}
+	}
+	series := map[string]string{}
+	for name, values := range all {
+		series[name] = strings.Join(values, " ")
 	}
 	return series
 }
 
+// samples has the value of each series at each second, in promtool's notation.
+type samples map[string][]string
+
+// add drops a value that is not the newest, as Prometheus does.
+func (s samples) add(series string, second int, value string) {
+	if gap := second - len(s[series]); gap >= 0 {
+		s[series] = slices.Concat(s[series], slices.Repeat([]string{"_"}, gap), []string{value})
+	}
+}
+
 // scrapes holds the scrape state of one target.
 type scrapes struct {
-	series   *Series
+	samples
 	job, pod string
 
 	address string
-	at      time.Time                // time of the last scrape
-	present []labels.Labels          // series in the last scrape
-	metrics map[string]labels.Labels // of this address, by name
+	at      int      // second of the last scrape
+	present []string // series in the last scrape
 }
 
 func (s *scrapes) take(second int, f found) {
 	if f.address != s.address {
-		s.metrics = map[string]labels.Labels{}
-		s.end(s.at.Add(scrapeEvery*2*time.Second+scrapeEvery*time.Second/10), nil)
+		s.end(s.at+staleAfter, nil)
 	}
-	if s.address = f.address; f.address == "" {
+	s.address = f.address
+	if f.address == "" {
 		return
 	}
-	s.at = beginning.Add(time.Duration(second) * time.Second)
-	done, up := s.at, 0.0
+	s.at = second
+	done, values := second, map[string]float64{"up": 0}
 	if f.slow {
-		done = done.Add(10 * time.Second)
+		done += 10
 	}
 	if f.samples != nil {
-		up = 1
+		values = maps.Clone(f.samples)
+		values["up"] = 1
 	}
-	now := []labels.Labels{s.metric("up")}
-	s.series.add(now[0], done, up)
-	for _, name := range slices.Sorted(maps.Keys(f.samples)) {
-		metric := s.metric(name)
-		s.series.add(metric, done, f.samples[name])
-		now = append(now, metric)
+	var now []string
+	for metric, value := range values {
+		name, own, _ := strings.Cut(strings.TrimSuffix(metric, "}"), "{")
+		series := fmt.Sprintf(`%s{job=%q,namespace="vault",pod=%q,instance=%q,%s}`, name, s.job, s.pod, s.address, own)
+		s.add(series, done, strconv.FormatFloat(value, 'f', -1, 64))
+		now = append(now, series)
 	}
 	s.end(done, now)
-	s.present = now
 }
 
 // end marks the series that have disappeared as stale.
-func (s *scrapes) end(at time.Time, now []labels.Labels) {
-	for _, metric := range s.present {
-		if !slices.ContainsFunc(now, func(l labels.Labels) bool { return labels.Equal(l, metric) }) {
-			s.series.add(metric, at, stale)
+func (s *scrapes) end(second int, now []string) {
+	for _, series := range s.present {
+		if !slices.Contains(now, series) {
+			s.add(series, second, "stale")
 		}
 	}
-	s.present = nil
+	s.present = now
 }
 
-func (s *scrapes) metric(name string) labels.Labels {
-	if known, ok := s.metrics[name]; ok {
-		return known
-	}
-	metric, err := promQLParser.ParseMetric(name)
-	if err != nil {
-		panic(err) // a bug in this file
-	}
-	s.metrics[name] = labels.NewBuilder(metric).Set("job", s.job).Set("namespace", "vault").Set("pod", s.pod).Set("instance", s.address).Labels()
-	return s.metrics[name]
-}
-
-// alerts returns the alerts that fire at any phase of scraping and evaluation. The "for" durations must work for all phases.
-func (f fleet) alerts(t *testing.T, rules Rules) []string {
-	t.Helper()
-	names := map[string]bool{}
+// fires returns an error unless exactly these alerts fire. The "for" durations must work for all phases of scraping and
+// evaluation.
+func (f fleet) fires(t *testing.T, rules testalerts.Rules, alerts ...string) error {
+	var scenarios []testalerts.Scenario
 	for phase := 0; phase < scrapeEvery; phase += 5 {
-		series := f.scraped(phase)
-		for offset := 0; offset < scrapeEvery; offset += 8 {
-			from := beginning.Add(time.Duration(offset) * time.Second)
-			fired, err := Replay(t.Context(), rules, series, Span{From: from, To: from.Add(time.Duration(f.seconds) * time.Second), Every: scrapeEvery * time.Second})
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, alert := range fired {
-				names[alert.Alert] = true
-			}
+		for _, delay := range []int{0, 7} {
+			scenarios = append(scenarios, testalerts.Scenario{
+				Name: fmt.Sprintf("phase %d, delay %d", phase, delay), Series: f.scraped(phase, delay), Interval: time.Second,
+				FiredBy: map[time.Duration][]string{time.Duration(f.seconds+delay) * time.Second: alerts},
+			})
 		}
 	}
-	return slices.Sorted(maps.Keys(names))
+	return rules.Test(t, scrapeEvery*time.Second, scenarios...)
 }
 
 // healthy returns a pod that is serving, with changes applied to its sidecar's metrics.

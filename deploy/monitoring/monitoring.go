@@ -19,18 +19,12 @@ var FS embed.FS
 const (
 	// RulesFile is the source of the rules, in plain Prometheus format.
 	RulesFile = "rules.yaml"
-	// CasesFile has test cases that show when each rule fires.
-	CasesFile = "cases.yaml"
-	// NightlyRulesFile has the rules on the results of nightly runs, and NightlyCasesFile their test cases.
+	// NightlyRulesFile has the rules on the results of nightly runs.
 	NightlyRulesFile = "nightly-rules.yaml"
-	NightlyCasesFile = "nightly-cases.yaml"
 )
 
 // Rules returns the rules in the form of a Prometheus rule file.
 func Rules() ([]byte, error) { return FS.ReadFile(RulesFile) }
-
-// Cases returns the rules' test cases.
-func Cases() ([]byte, error) { return FS.ReadFile(CasesFile) }
 
 // header marks the generated files.
 const header = "# Generated from rules.yaml by go generate. Do not edit.\n"

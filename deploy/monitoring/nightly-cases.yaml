@@ -1,4 +1,4 @@
-# When each rule of nightly-rules.yaml fires, in the format of cases.yaml. The series start at 1767225600.
+# When each rule of nightly-rules.yaml fires, in the format of cases.yaml. The series start at the Unix time 0.
 interval: 1h
 cases:
   - name: the second night is not certified
@@ -22,30 +22,30 @@ cases:
     series:
       'vaultproof_verdict{namespace="vault",verdict="certified"}': 1x23 0x23
       'vaultproof_verdict{namespace="vault",verdict="chosen-passed"}': 0x23 1x23
-      'vaultproof_verdict{namespace="vault",verdict="not-certified"}': 0x47
+      'vaultproof_verdict{namespace="vault",verdict="not-certified"}': '0x47'
 
   - name: the CronJob is suspended
     alert: VaultproofRunMissing
     series:
-      'vaultproof_run_end_timestamp_seconds{namespace="vault"}': 1767225600x47
+      'vaultproof_run_end_timestamp_seconds{namespace="vault"}': '0x47'
     fires: 31h
   - name: one of two Vaults loses its metrics and does not run again
     alert: VaultproofRunMissing
     series:
-      'vaultproof_run_end_timestamp_seconds{namespace="vault"}': 1767225600x5 stale
-      'vaultproof_run_end_timestamp_seconds{namespace="other"}': 1767225600x23 1767312000x23
+      'vaultproof_run_end_timestamp_seconds{namespace="vault"}': 0x5 stale
+      'vaultproof_run_end_timestamp_seconds{namespace="other"}': 0x23 86400x23
     fires: 31h
   - name: one of two Vaults does not run again, and the scrape renames their labels
     alert: VaultproofRunMissing
     series:
-      'vaultproof_run_end_timestamp_seconds{namespace="monitoring",exported_namespace="vault"}': 1767225600x47
-      'vaultproof_run_end_timestamp_seconds{namespace="monitoring",exported_namespace="other"}': 1767225600x23 1767312000x23
+      'vaultproof_run_end_timestamp_seconds{namespace="monitoring",exported_namespace="vault"}': '0x47'
+      'vaultproof_run_end_timestamp_seconds{namespace="monitoring",exported_namespace="other"}': 0x23 86400x23
     fires: 31h
   - name: the second run ends five hours later than the first, and another Pushgateway pod has it
     alert: VaultproofRunMissing
     series:
-      'vaultproof_run_end_timestamp_seconds{namespace="vault",instance="a"}': 1767225600x5 stale
-      'vaultproof_run_end_timestamp_seconds{namespace="vault",instance="b"}': _x29 1767330000x23
+      'vaultproof_run_end_timestamp_seconds{namespace="vault",instance="a"}': 0x5 stale
+      'vaultproof_run_end_timestamp_seconds{namespace="vault",instance="b"}': _x29 104400x23
 
   - name: no run ever reports
     alert: VaultproofNoResults
@@ -55,4 +55,4 @@ cases:
   - name: the first run reports within a day
     alert: VaultproofNoResults
     series:
-      'vaultproof_run_end_timestamp_seconds{namespace="vault"}': _x24 1767312000x23
+      'vaultproof_run_end_timestamp_seconds{namespace="vault"}': _x24 86400x23

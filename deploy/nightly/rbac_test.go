@@ -21,7 +21,7 @@ const root = "../.."
 // sourceOfRun are the packages whose code talks to the API server in a run of the
 // profile cluster, relative to this directory.
 var sourceOfRun = []string{
-	"suites/internal/inspect/alert", "pkg/conformance", "suites/internal/run", "pkg/fault", "pkg/kube", "pkg/probe", "pkg/target",
+	"pkg/conformance", "suites/internal/run", "pkg/fault", "pkg/kube", "pkg/probe", "pkg/target",
 	"pkg/trial", "suites/routing", "suites/resilience", "suites/rehearsal", "suites/internal/inspect/standby",
 }
 

@@ -171,7 +171,6 @@ const (
 // unsignedPolicies are the digests of the policies that releases up to 2a22b93b wrote without that comment.
 var unsignedPolicies = []string{
 	"8080c830e58365741b7675ced3dc0c12", // vaultproof-probe
-	"5a075feb8c8ec5daddba15bd06ea776d", // vaultproof-metrics
 	"cd0dd2b58fed66c77acf433ec86e312e", // vaultproof-reader of 994a0ac
 	"58f4bef98aeb9853bd2bed31e4096b8e", // vaultproof-reader of 56bb42a to 1455cd5
 	"3201ec85933095b76bc3ba6c38836452", // vaultproof-reader of 2a22b93b

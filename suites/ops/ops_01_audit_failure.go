@@ -19,22 +19,21 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
 
 var ops01 = conformance.Check{
 	ID: "OPS-01", Area: area, Level: conformance.Must,
 	Title: "one failed audit device fails no request",
 	NotIn: conformance.ProfileAny, KeepsVaultRunning: true,
-	Assertion: "two audit devices are enabled; if one fails, no request fails and an alert fires; " +
-		"in a Vault that vaultproof created for testing, Vault also refuses requests and another alert fires if all fail",
+	Assertion: "two audit devices are enabled; if one fails, no request fails; " +
+		"in a Vault that vaultproof created for testing, Vault also refuses requests if all fail",
 	Source: "audit/index.mdx; vault#11949 (sys/health still reports healthy); vault#18943, vault#3725 (full audit device)",
 	Observe: "reads sys/audit with the supplied admin token, or with a root token that is revoked afterward; sends a uniquely named request and looks for it in every device; then, under load, replaces the active pod's audit file with a broken link and sends SIGHUP; " +
-		"only in a Vault that vaultproof created for testing, then briefly disables the other devices; evaluates the alert rules on the metrics from that period",
+		"only in a Vault that vaultproof created for testing, then briefly disables the other devices",
 	Timeout:  trial.HealthyTimeout + 3*time.Minute,
 	Breaks:   "makes an audit file of the active pod unwritable, and sends SIGHUP to Vault",
 	Lasting:  conformance.AuditGap | conformance.NewAuditSalt,
-	Duration: 41 * time.Second,
+	Duration: 31 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "An audit device failure is not handled safely",
@@ -52,8 +51,8 @@ const (
 	// autoRestoreSeconds is when the audit file is restored automatically if the run is killed. It is longer than the
 	// check needs the fault to last.
 	autoRestoreSeconds = 60
-	// failureDuration is how long one device fails. It spans several metrics scrapes.
-	failureDuration = 4 * alert.Every
+	// failureDuration is how long one device fails.
+	failureDuration = 20 * time.Second
 	// recordedWithin is how long a record may take to be readable.
 	recordedWithin = 10 * time.Second
 	// restoreTimeout limits the time to restore the audit devices.
@@ -61,14 +60,8 @@ const (
 )
 
 var _ = conformance.Assert(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
-	rules := conformance.Observe(alert.Stock())
 	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
 		return r.Inconclusive("cannot inject an audit device failure because Vault is not healthy: %w", err)
-	}
-	hasMetrics := r.Target.SidecarContainer != ""
-	if hasMetrics {
-		stop := conformance.Observe(keepRecording(ctx, r, rules))
-		defer stop(ctx)
 	}
 	l := &auditLoss{r: r}
 	err := r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
@@ -109,28 +102,10 @@ var _ = conformance.Assert(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext
 		err = r.Intercept(ctx, func(g Gomega) { g.Expect(l.sendCanary(ctx, l.all)).To(l.beLogged("")) })
 		return provenIfReachable(ctx, r, err)
 	})
-	switch {
-	case errors.Is(err, target.ErrNoPrivilege):
+	if errors.Is(err, target.ErrNoPrivilege) {
 		return r.Inconclusive("cannot read sys/audit: %w", err)
-	case err != nil:
-		return err
-	case !hasMetrics:
-		return r.Skip("Vault handled the audit device failures correctly, but alerting cannot be verified: %s", noMetrics(r))
 	}
-	r.By("evaluating the alert rules on the recorded metrics")
-	conformance.Prepare(r.Traffic.Flow(ctx, 2*alert.Every)) // lets the recorder scrape the counters after the failure
-	recording := conformance.Observe(alert.Load(recordingOf(r), r.Target.Namespace))
-	fired := conformance.Observe(alert.Replay(ctx, rules, recording.Series, alert.Span{From: recording.From, To: recording.To, Every: alert.Every}))
-	scrapeError := recording.Refused[l.pod]
-	return expectAll(ctx, r,
-		func(g Gomega) {
-			g.Expect(fired).To(includeAlert("VaultAuditDeviceFailing", l.pod, l.from, scrapeError))
-		},
-		func(g Gomega) {
-			if !l.blocked.IsZero() {
-				g.Expect(fired).To(includeAlert("VaultAuditBlocked", l.pod, l.blocked, scrapeError))
-			}
-		})
+	return err
 })
 
 // auditLoss is the fault that makes the active pod's audit devices fail: first one and then, in a test Vault, all.
@@ -145,7 +120,7 @@ type auditLoss struct {
 	file   *brokenFile
 	enable []func(context.Context) error // for each disabled device
 
-	from, blocked time.Time // when one device failed, and when all failed
+	blocked time.Time // when all devices failed
 }
 
 func (*auditLoss) Kind() string               { return "audit-loss" }
@@ -157,7 +132,6 @@ func (*auditLoss) Patience() time.Duration { return recordedWithin + 2*attemptTi
 
 // Inject makes the audit file unwritable.
 func (l *auditLoss) Inject(ctx context.Context) (_ fault.Injected, err error) {
-	l.from = time.Now()
 	l.file, err = breakFile(ctx, l.r.Target, l.pod, l.lost.file(), autoRestoreSeconds)
 	return l, err
 }
@@ -258,20 +232,5 @@ func (l *auditLoss) beLogged(prefix string) OmegaMatcher {
 				prefix, c.missingFrom, l.pod, trial.Clock(c.sent), recordedWithin)
 		}
 		return nil
-	})
-}
-
-// includeAlert verifies that the pod's alert was firing at some time after since. refused is the last scrape error, if any.
-func includeAlert(name, pod string, since time.Time, refused string) OmegaMatcher {
-	return conformance.Matcher(func(fired []alert.Firing) error {
-		for _, f := range fired {
-			if f.Alert == name && f.Labels["pod"] == pod && (f.Until.IsZero() || f.Until.After(since)) {
-				return nil
-			}
-		}
-		if refused != "" {
-			refused = " (last failed scrape of this pod's Vault: " + refused + ")"
-		}
-		return fmt.Errorf("alert %s did not fire for pod %s after an audit device failed at %s; an alert is required because sys/health still reports healthy (vault#11949)%s", name, pod, trial.Clock(since), refused)
 	})
 }

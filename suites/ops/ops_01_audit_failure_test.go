@@ -23,8 +23,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
+
+// second returns the time s seconds past noon.
+func second(s int) time.Time { return noon.Add(time.Duration(s) * time.Second) }
 
 func fileDevice(path, file string) device {
 	return device{path: path, kind: "file", options: map[string]string{"file_path": file}}
@@ -85,21 +87,6 @@ func TestUnauditedRequestMustBeRefused(t *testing.T) {
 	} {
 		err := match(t, c.err, beRefusedBy("vault-0"))
 		testutil.WantError(t, name, err, c.want)
-	}
-}
-
-func TestAuditAlertMustFire(t *testing.T) {
-	fired := []alert.Firing{firing("VaultAuditDeviceFailing", "vault-0", 10, 10, 300), firing("VaultAuditBlocked", "vault-1", 10, 10, 0)}
-	if err := match(t, fired, includeAlert("VaultAuditDeviceFailing", "vault-0", second(5), "")); err != nil {
-		t.Error(err)
-	}
-	for name, c := range map[string]struct {
-		alert string
-		since int
-	}{"another pod's": {"VaultAuditBlocked", 5}, "over before": {"VaultAuditDeviceFailing", 301}, "never": {"VaultSealed", 5}} {
-		if err := match(t, fired, includeAlert(c.alert, "vault-0", second(c.since), "403 Forbidden")); err == nil || !strings.Contains(err.Error(), "did not fire for pod vault-0") || !strings.Contains(err.Error(), "403") {
-			t.Errorf("%s: %v", name, err)
-		}
 	}
 }
 

@@ -18,16 +18,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
 
 const (
 	// failureModeDuration is how long a restarted pod is watched in each failure mode.
 	failureModeDuration = 16 * time.Second
-	// sealedFor is how long the pod stays sealed at least. OPS-04 needs a pod that was sealed for the minute of its
-	// alert and four scrapes, and otherwise spends that time on a fault of its own.
-	sealedFor = time.Minute + 4*alert.Every + 3*time.Second
 	// restartTimeout is how long the replacement of a deleted pod may take to respond.
 	restartTimeout = 90 * time.Second
 	// sealPollInterval is how often the pod's seal status is read.
@@ -94,7 +90,6 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.PassesAs("a restarted pod recovers from a key rotation and a Cloud KMS outage")
 	}
 	budget := cmp.Or(r.Budget, recoverWithin)
-	var restarted time.Time
 	inMode := func(n int, mode string) error {
 		outage, err := trial.Inject(ctx, r, n, &fault.CustodyOutage{
 			Switch: service, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod), Prefix: witnessed,
@@ -106,7 +101,6 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 		if n == 1 {
 			r.By("restarting standby %s", pod.Name)
 			conformance.Prepare(restartStandby(ctx, r, pod.Name))
-			restarted = time.Now()
 		}
 		conformance.Prepare(outage.Witness(ctx))
 		if n > 1 {
@@ -115,13 +109,8 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 			g.Expect(retried).To(retryWithin(pod.Name, mode, budget))
 		}
 		r.By("watching the pod while the key store fails (%s)", mode)
-		last := n == len(outages)
-		watch := failureModeDuration
-		if last {
-			watch = max(watch, sealedFor-time.Since(restarted))
-		}
-		g.Expect(observeOutage(ctx, r, service, pod, mode, watch)).To(staySealedWithinQuota())
-		if !last {
+		g.Expect(observeOutage(ctx, r, service, pod, mode, failureModeDuration)).To(staySealedWithinQuota())
+		if n < len(outages) {
 			outage.Over()
 			return nil
 		}

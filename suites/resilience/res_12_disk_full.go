@@ -3,9 +3,6 @@ package resilience
 import (
 	"context"
 	"fmt"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -17,31 +14,23 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
 
 const (
-	// fullFor is how long the disk stays full: several scrapes of the metrics.
-	fullFor = 6 * alert.Every
+	// fullFor is how long the disk stays full.
+	fullFor = 30 * time.Second
 	// fullMargin is how long after the planned end the node removes the limit itself.
 	fullMargin = 20 * time.Second
 )
-
-// diskAlerts are the stack's alerts for a full disk and its effects on the audit device, the pod and the quorum.
-var diskAlerts = []string{
-	"VaultDiskFilling", "VaultAuditDeviceFailing", "VaultAuditBlocked", "VaultRefusesRequests", "VaultQuorumAtRisk",
-	"VaultSilent", "VaultSealed", "VaultNotReady",
-}
 
 var res12 = conformance.Check{
 	ID: "RES-12", Area: area, Level: conformance.Should,
 	Title: "a standby takes over when the disks are full",
 	NotIn: conformance.ProfileAny,
 	Assertion: "when the active Vault's data and audit disks are full, it acknowledges no writes, " +
-		"another pod takes over within the budget, an alert fires, and Vault recovers once space is available",
-	Source: "hashicorp/vault#3725, #18943, #11949",
-	Observe: "file size limit of 0 on the active pod's processes; load through the active Service; " +
-		"the alert rules, without their `for` duration, evaluated on the metrics recorded during the fault",
+		"another pod takes over within the budget, and Vault recovers once space is available",
+	Source:   "hashicorp/vault#3725, #18943, #11949",
+	Observe:  "file size limit of 0 on the active pod's processes; load through the active Service",
 	Timeout:  20 * time.Minute,
 	Needs:    conformance.NeedStandby,
 	Breaks:   "makes disk writes of the active Vault fail",
@@ -60,7 +49,6 @@ var res12 = conformance.Check{
 }
 
 var _ = conformance.Assert(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	rules := conformance.Observe(alert.Stock())
 	r.By("filling the disks of the active Vault under load")
 	var full time.Time // when the disk was confirmed full
 	return runOnceWithinBudget(ctx, r, trial.Plan{
@@ -75,12 +63,6 @@ var _ = conformance.Assert(res12, conformance.Chaos, func(ctx ginkgo.SpecContext
 	}, func(g Gomega, res trial.Result) {
 		g.Expect(res).To(failOverToStandby())
 		g.Expect(r.Traffic.Ops()).To(failClosed(r, res, full, reelected(res, res.Elected())))
-
-		r.By("replaying the alert rules on the recorded metrics")
-		g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(),
-			r.Skip("Vault survived a full disk, but alerts cannot be tested: "+
-				"the pods of StatefulSet %s have no sidecar that exports metrics", r.Target.StatefulSet))
-		g.Expect(wouldFire(ctx, r, rules, res)).To(includeDiskAlert(res))
 	})
 })
 
@@ -108,38 +90,5 @@ func failClosed(r *conformance.Case, res trial.Result, full, until time.Time) ty
 			return r.Inconclusive("cannot verify that pod %s rejects changes: none was requested while its disk was full", res.Active)
 		}
 		return nil
-	})
-}
-
-// wouldFire replays the alert rules on the metrics recorded during the fault. It ignores their `for` durations,
-// which are minutes, because the fault lasts only half a minute.
-func wouldFire(ctx context.Context, r *conformance.Case, rules alert.Rules, res trial.Result) ([]alert.Firing, error) {
-	recording, err := alert.Load(filepath.Join(r.Dir, alert.File), r.Target.Namespace)
-	if err != nil {
-		return nil, err
-	}
-	if recording.To.Before(res.Undone) {
-		return nil, fmt.Errorf("metrics were recorded only until %s, but the disk was full until %s",
-			trial.Clock(recording.To), trial.Clock(res.Undone))
-	}
-	rules = slices.Clone(rules)
-	for i := range rules {
-		rules[i].For = 0
-	}
-	return alert.Replay(ctx, rules, recording.Series, alert.Span{From: res.At.Add(-2 * alert.Every), To: res.Undone, Every: alert.Every})
-}
-
-// includeDiskAlert requires that one of diskAlerts began to fire during the fault.
-func includeDiskAlert(res trial.Result) types.GomegaMatcher {
-	return conformance.Matcher(func(fired []alert.Firing) error {
-		var others []string
-		for _, f := range fired {
-			if slices.Contains(diskAlerts, f.Alert) && !f.At.Before(res.At) {
-				return nil
-			}
-			others = append(others, f.Alert)
-		}
-		return fmt.Errorf("no alert reported that the disk of pod %s was full from %s to %s (rules that matched: [%s]); want one of %s",
-			res.Active, trial.Clock(res.At), trial.Clock(res.Undone), strings.Join(others, ", "), strings.Join(diskAlerts, ", "))
 	})
 }

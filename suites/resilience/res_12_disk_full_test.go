@@ -9,7 +9,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
 
 var fullDisk = trial.Result{
@@ -48,32 +47,5 @@ func TestFailedClosed(t *testing.T) {
 	}
 	if err := mismatch(late, failClosed(r, fullDisk, full, full.Add(5*time.Second))); err == nil || conformance.IsFailure(err) {
 		t.Errorf("no write was sent while the disk was full: %v, want inconclusive", err)
-	}
-}
-
-func TestCheckAlerted(t *testing.T) {
-	firing := func(name string, after time.Duration) alert.Firing {
-		return alert.Firing{Alert: name, At: fullDisk.At.Add(after)}
-	}
-	for name, c := range map[string]struct {
-		fired []alert.Firing
-		want  string
-	}{
-		"alerted":         {[]alert.Firing{firing("VaultNoActive", 5*time.Second), firing("VaultQuorumAtRisk", 10*time.Second)}, ""},
-		"silence":         {nil, "no alert reported that the disk of pod vault-0 was full"},
-		"of other things": {[]alert.Firing{firing("VaultNoActive", 5*time.Second)}, "rules that matched: [VaultNoActive]"},
-		"since before":    {[]alert.Firing{firing("VaultDiskFilling", -5*time.Second)}, "no alert reported"},
-	} {
-		err := mismatch(c.fired, includeDiskAlert(fullDisk))
-		testutil.WantError(t, name, err, c.want)
-	}
-	rules, err := alert.Stock()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range diskAlerts {
-		if _, ok := rules.Named(name); !ok {
-			t.Errorf("the stack has no alert %s", name)
-		}
 	}
 }

@@ -1,13 +1,14 @@
 package tls
 
 import (
-	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/monitoring"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testalerts"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
 
 func TestRenewedInTime(t *testing.T) {
@@ -31,38 +32,12 @@ func TestRenewedInTime(t *testing.T) {
 	}
 }
 
-func rulesOf(t *testing.T, expr, wait string) alert.Rules {
-	t.Helper()
-	rules, err := alert.Parse([]byte(fmt.Sprintf("groups:\n- name: g\n  rules:\n  - alert: Certificate\n    expr: %s\n    for: %s\n  - alert: Other\n    expr: up == 0\n", expr, wait)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return rules
-}
-
-func TestARuleThatWarns(t *testing.T) {
-	for name, c := range map[string]struct {
-		expr, wait, want string
-	}{
-		"a week":         {"vaultproof_certificate_ttl_seconds < 7 * 86400", "5m", ""},
-		"a fortnight":    {"vaultproof_certificate_ttl_seconds < 14 * 86400", "0s", ""},
-		"a day":          {"vaultproof_certificate_ttl_seconds < 86400", "5m", "does not warn a week ahead"},
-		"always":         {"vaultproof_certificate_ttl_seconds > 0", "5m", "does not warn a week ahead"},
-		"something else": {"vaultproof_token_ttl_seconds < 7 * 86400", "5m", "no alert rule monitors"},
-		"the wrong way":  {"vaultproof_certificate_ttl_seconds > 7 * 86400", "5m", "does not warn a week ahead"},
-	} {
-		_, err := warns(t.Context(), rulesOf(t, c.expr, c.wait))
-		testutil.WantError(t, name, err, c.want)
-	}
-}
-
-func TestTheStockRulesWarn(t *testing.T) {
-	rules, err := alert.Stock()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := warns(t.Context(), rules); err != nil {
-		t.Error(err)
+func TestTheShippedAlertUsesTheMetric(t *testing.T) {
+	text, err := monitoring.Rules()
+	testutil.Must(t, err)
+	used := testalerts.Parse(t, text).Only("VaultCertificateExpiring").Metrics()
+	if !slices.Equal(used, []string{lifetimeMetric}) {
+		t.Errorf("the alert uses %v, want %s", used, lifetimeMetric)
 	}
 }
 
@@ -72,7 +47,6 @@ func TestTheMetricIsOfThisCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := []string{"vaultproof_certificate_ttl_seconds"}
 	for name, c := range map[string]struct{ metrics, want string }{
 		"it is":           {"# HELP x\nvaultproof_certificate_ttl_seconds 990.5\n", ""},
 		"with labels":     {"vaultproof_certificate_ttl_seconds{pod=\"vault-0\"} 1000\n", ""},
@@ -81,6 +55,6 @@ func TestTheMetricIsOfThisCertificate(t *testing.T) {
 		"not a number":    {"vaultproof_certificate_ttl_seconds x\n", "can never fire"},
 		"nothing exports": {"", "can never fire"},
 	} {
-		testutil.WantError(t, name, mismatch(t, c.metrics, reportLifetime("vault-0", names, leaf, time.Now())), c.want)
+		testutil.WantError(t, name, mismatch(t, c.metrics, reportLifetime("vault-0", leaf, time.Now())), c.want)
 	}
 }

@@ -102,6 +102,14 @@ func TestAnAlertOfAnotherNamespaceCountsOnlyIfItIsNamed(t *testing.T) {
 		{`Vault-Down {namespace=~"shop|web", cluster='eu'}`, "web", true},
 		{`Vault-Down{cluster="eu"}`, "shop", false},
 		{`Vault-Down{cluster="us"}`, "vault", false},
+		{`Vault-Down{}`, "vault", true},
+		{`Vault-Down{ cluster != "us" , } `, "vault", true},
+		{`Vault-Down{cluster!~"e."}`, "vault", false},
+		{`Vault-Down{cluster="e."}`, "vault", false},
+		{`Vault-Down{cluster=~"e"}`, "vault", false},
+		{`Vault-Down{"cluster"=~"\\w{2}",absent=""}`, "vault", true},
+		{"Vault-Down{cluster=~`\\w+`}", "vault", true},
+		{`Vault-Down{namespace='a\'"\\,}'}`, `a'"\,}`, true},
 	} {
 		want := gomega.MatchError(ErrNotFired)
 		if c.counts {
@@ -112,7 +120,10 @@ func TestAnAlertOfAnotherNamespaceCountsOnlyIfItIsNamed(t *testing.T) {
 	plain := selected(t, "Vault-Down")
 	g.Expect(Expect(&report.Alerts{Fired: in("shop")}, plain)).To(gomega.MatchError(gomega.ContainSubstring(`Vault-Down{namespace="shop"}`)))
 	g.Expect(Expect(&report.Alerts{Earlier: in("shop")}, plain)).To(gomega.MatchError(ErrNotFired))
-	for _, invalid := range []string{`A{namespace=shop}`, `A{namespace="shop"`, `{namespace="shop"}`, `A{a=~"("}`} {
+	for _, invalid := range []string{
+		`A{namespace=shop}`, `A{namespace="shop"`, `{namespace="shop"}`, `A{a=~"("}`,
+		`A{a="b" c="d"}`, `A{a="b"}x`, `A{,}`, `A{a=="b"}`, `A{a="\q"}`,
+	} {
 		g.Expect(Select("vault", []string{invalid})).Error().To(gomega.MatchError(gomega.ContainSubstring(invalid)))
 	}
 }

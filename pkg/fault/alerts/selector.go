@@ -6,9 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/promql/parser"
-
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -17,24 +14,26 @@ const namespaceLabel = "namespace"
 // Selector matches the alerts that satisfy one expectation.
 type Selector struct {
 	text, name string
-	matchers   []*labels.Matcher
+	matchers   []matcher
 }
 
 // Select parses alert names, each with optional label matchers as in PromQL. One without a matcher for the namespace
 // selects only the alerts of Vault's namespace and those without that label, because a Prometheus may watch several Vaults.
 func Select(namespace string, texts []string) (selectors []Selector, err error) {
 	for _, text := range texts {
-		name, matchers, hasLabels := strings.Cut(text, "{")
-		s := Selector{text: text, name: strings.TrimSpace(name)}
-		if hasLabels {
-			s.matchers, err = parser.NewParser(parser.Options{}).ParseMetricSelector("alert{" + matchers)
-			s.matchers = slices.DeleteFunc(s.matchers, func(m *labels.Matcher) bool { return m.Name == "__name__" })
-		}
-		if err != nil || s.name == "" {
+		name, braced, hasLabels := strings.Cut(text, "{")
+		list, closed := strings.CutSuffix(strings.TrimSpace(braced), "}")
+		matchers, valid := parseMatchers(list)
+		s := Selector{text: text, name: strings.TrimSpace(name), matchers: matchers}
+		if s.name == "" || !valid || hasLabels && !closed {
 			return nil, fmt.Errorf(`invalid alert %s: write NAME or NAME{LABEL="VALUE"}, and keep the shell from removing the quotes`, text)
 		}
-		if !slices.ContainsFunc(s.matchers, func(m *labels.Matcher) bool { return m.Name == namespaceLabel }) {
-			s.matchers = append(s.matchers, labels.MustNewMatcher(labels.MatchRegexp, namespaceLabel, regexp.QuoteMeta(namespace)+"|"))
+		if !slices.ContainsFunc(matchers, func(m matcher) bool { return m.label == namespaceLabel }) {
+			ownOrNone, err := regexp.Compile("^(" + regexp.QuoteMeta(namespace) + ")?$")
+			if err != nil {
+				return nil, fmt.Errorf("invalid namespace %q: %w", namespace, err)
+			}
+			s.matchers = append(matchers, matcher{label: namespaceLabel, value: ownOrNone})
 		}
 		selectors = append(selectors, s)
 	}
@@ -42,7 +41,7 @@ func Select(namespace string, texts []string) (selectors []Selector, err error) 
 }
 
 func (s Selector) matches(a report.Alert) bool {
-	return a.Name == s.name && !slices.ContainsFunc(s.matchers, func(m *labels.Matcher) bool { return !m.Matches(a.Labels[m.Name]) })
+	return a.Name == s.name && !slices.ContainsFunc(s.matchers, func(m matcher) bool { return !m.matches(a.Labels) })
 }
 
 // describeMissing names an alert that did not fire, and one with other labels that did.

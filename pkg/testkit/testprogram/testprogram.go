@@ -93,6 +93,17 @@ func Pushgateway(t testing.TB) string {
 	return path
 }
 
+// Promtool returns the path of Prometheus' command-line tool.
+func Promtool(t testing.TB) string {
+	t.Helper()
+	Integration(t)
+	path := first(t, "promtool")
+	if path == "" {
+		missing(t, "promtool", "install the package prometheus")
+	}
+	return path
+}
+
 // ProviderMirror returns a filesystem mirror with terraform-provider-vault. Tests never query a registry.
 func ProviderMirror(t testing.TB) string {
 	t.Helper()

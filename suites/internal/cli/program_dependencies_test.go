@@ -15,8 +15,6 @@ import (
 // requires, so one import would add them unnoticed to the wait for a first verdict.
 var unwanted = []string{
 	"github.com/jackc/pgx/v5",
-	"github.com/prometheus/prometheus/config",
-	"github.com/prometheus/prometheus/tsdb",
 	"github.com/vishvananda/netlink",
 	"helm.sh/helm/v4/pkg/kube",
 	"k8s.io/client-go/kubernetes/fake",

@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
 
 // undoTimeout limits reverting the faults that are still active at the end of a run.
@@ -24,7 +22,6 @@ type changes struct {
 	journal       *fault.Journal
 	means         fault.Means           // used to revert faults
 	claim         *fault.Claim          // the lock on the target; nil if none is held
-	metrics       *alert.Recorder       // nil if metrics are not recorded
 	stopUnsealing func(context.Context) // nil unless the run unseals pods
 	tenantsPaused bool
 }
@@ -58,29 +55,6 @@ func (ch *changes) takeOver(ctx context.Context) error {
 	}
 	waitForRecovery(ctx, recovered, t)
 	return t.LogIn(ctx) // a fault of an earlier run may have prevented the login
-}
-
-// recordMetrics records the metrics that the alert rules use, for the entire run.
-func (ch *changes) recordMetrics(ctx context.Context) {
-	if ch.vault.target.SidecarContainer == "" {
-		return // only the hardened stack exports them
-	}
-	rules, err := alert.Stock()
-	if err == nil {
-		ch.metrics, err = alert.Start(ctx, ch.vault.target, rules, filepath.Join(ch.recorder.dir, alert.File))
-	}
-	if err != nil {
-		slog.Warn("cannot record Vault's metrics for this run", "reason", err.Error())
-		return
-	}
-	ch.results.secrets.add(ch.metrics.Secrets()...)
-}
-
-func (ch *changes) stopMetrics(ctx context.Context) error {
-	if ch.metrics == nil {
-		return nil
-	}
-	return ch.metrics.Stop(ctx)
 }
 
 // undoFaults reverts the faults that checks left active. After a second interrupt Ginkgo runs no deferred

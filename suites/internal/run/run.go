@@ -87,9 +87,6 @@ func (rn *runner) tearDown(ctx context.Context) (err error) {
 	if err := rn.load.stopTraffic(ctx); err != nil {
 		slog.Warn("cannot stop and clean up the load", "error", err.Error())
 	}
-	if err := rn.changes.stopMetrics(ctx); err != nil {
-		slog.Warn("cannot stop the metrics recorder", "error", err.Error())
-	}
 	if rn.vault.target != nil {
 		rn.inspector.compareImages(ctx)
 		err = rn.recorder.bundle(ctx, rn.ginkgo.Bytes())

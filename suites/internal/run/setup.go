@@ -32,7 +32,6 @@ func (rn *runner) setUp(ctx context.Context) error {
 		return err
 	}
 	rn.results.secrets.read(ctx, rn.vault.target)
-	rn.changes.recordMetrics(ctx)
 	if err := rn.inspector.inspectTarget(ctx); err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ var allAdvice = []advice{
 	{checks: "OPS-01", harmless: "the first device is standard output, which cannot fill up", commands: enableDevices},
 	{checks: "OPS-02", breaks: "refuses all requests", commands: enableDevices},
 	{checks: "OPS-03", breaks: "copies of them stop working"},
-	{checks: "OPS-04 OPS-06 OPS-15 OPS-16", harmless: onlyAdds},
+	{checks: "OPS-06 OPS-15 OPS-16", harmless: onlyAdds},
 	{checks: "OPS-05", breaks: "loses Vault's metrics", manifest: &fragment{
 		from:   listenerFiles,
 		broken: listenerFiles + "      telemetry { unauthenticated_metrics_access = true }\n",

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"sync"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"github.com/prometheus/common/expfmt"
@@ -19,7 +20,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/monitoring"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testalerts"
 )
 
 // Exports is what one run has sent.
@@ -113,20 +114,18 @@ func (r *Receiver) Take() Exports {
 	return received
 }
 
-// ExpectAlert evaluates the shipped rule for a failed run on the pushed metrics, with Prometheus' engine.
+// ExpectAlert evaluates the shipped rule for a failed run on the pushed metrics, with promtool.
 func ExpectAlert(t *testing.T, passed, failed Exports) {
 	g := NewWithT(t)
 	text, err := monitoring.FS.ReadFile(monitoring.NightlyRulesFile)
 	g.Expect(err).NotTo(HaveOccurred())
-	rules, err := alert.Parse(text)
-	g.Expect(err).NotTo(HaveOccurred())
+	rules := testalerts.Parse(t, text)
 	for _, metric := range rules.Metrics() {
 		g.Expect(failed.Series).To(HaveKey(HavePrefix(metric + "{")))
 	}
-	rule, found := rules.Named("VaultproofRunFailed")
-	g.Expect(found).To(BeTrue())
-	g.Expect(alert.Prove(t.Context(), alert.Rules{rule}, alert.Cases{Interval: "1m", Cases: []alert.Case{
-		{Name: "passed night", Alert: rule.Alert, Series: passed.Series},
-		{Name: "failed night", Alert: rule.Alert, Series: failed.Series, Fires: "0s"},
-	}})).To(Succeed())
+	const alert = "VaultproofRunFailed"
+	night := func(name string, sent Exports, fired ...string) testalerts.Scenario {
+		return testalerts.Scenario{Name: name, Series: sent.Series, Interval: time.Minute, FiredBy: map[time.Duration][]string{0: fired}}
+	}
+	g.Expect(rules.Only(alert).Test(t, time.Minute, night("passed night", passed), night("failed night", failed, alert))).To(Succeed())
 }

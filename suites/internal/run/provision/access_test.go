@@ -307,12 +307,10 @@ func TestTheShippedPolicyIsSufficient(t *testing.T) {
 			t.Fatalf("error %v, left out %q", err, p.LeftOut)
 		}
 	}
-	const metrics = "vaultproof-metrics"
-	_, err := target.MakeToken(t.Context(), c, metrics, `path "sys/metrics" { capabilities = ["read"] }`, "1h")
-	if err := errors.Join(err, target.RemoveRole(t.Context(), c, metrics), p.removeOnce(t.Context(), c)); err != nil {
+	if err := p.removeOnce(t.Context(), c); err != nil {
 		t.Error(err)
 	}
-	_, err = c.Logical().Read("secret/data/app")
+	_, err := c.Logical().Read("secret/data/app")
 	for what, err := range map[string]error{"reading a secret": err, "unmounting another engine": c.Sys().Unmount("secret")} {
 		if !vaultclient.Forbidden(err) {
 			t.Errorf("%s: got %v, want HTTP 403", what, err)
