@@ -308,6 +308,7 @@
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/nightly
+  prepare: command -v promtool || $(command -v sudo) apt-get install -y -qq --no-install-recommends prometheus
   cases:
     - {estimate: 3.5, run: TestBrokenVaultIsReported}
     - {estimate: 2.5, run: TestOwnVaultWithoutAStoredToken}
@@ -318,6 +319,7 @@
   timeout: 50
   needs: stack
   package: ./suites/internal/e2e/manual
+  prepare: command -v promtool || $(command -v sudo) apt-get install -y -qq --no-install-recommends prometheus
   args: --keep="$KEEP_CLUSTER" "$@"
   cases:
     - {estimate: 1.5, run: TestManual/(clients|lint)}

@@ -68,6 +68,8 @@ func Compare(now, then *report.Report) *report.Baseline {
 		}
 		i := slices.IndexFunc(now.Checks, func(c report.Check) bool { return c.ID == before.ID })
 		switch {
+		case i < 0 && report.Removal(before.ID) != "":
+			b.Notes = append(b.Notes, fmt.Sprintf("Since run %s, the baseline, %s.", then.RunID, report.Removal(before.ID)))
 		case i < 0 || now.Checks[i].Inapplicable || len(now.Chosen) > 0 && !slices.Contains(now.Chosen, before.ID):
 			b.Unasked = append(b.Unasked, before.ID)
 		case now.Checks[i].Status == report.Failed:

@@ -1,0 +1,3 @@
+- {check: BOOT-03, reason: no registry for the lab's image, owner: platform, until: 2027-03-31}
+- {check: OPS-04, reason: we use our own alerts, owner: platform, until: 2027-03-31}
+- {check: TEN-10, reason: no GCP auth, owner: platform, until: 2027-03-31}
