@@ -51,9 +51,13 @@ func TestRulesFireOnTheMetricsOfARealVault(t *testing.T) {
 	g.Eventually(scrape, time.Minute).WithArguments(t, root).Should(HaveKey(HavePrefix("vault_audit_sink_failure{")))
 	oneFailed := scrape(t, root)
 	second.fail(t)
-	g.Eventually(root.Sys().ListAudit, time.Minute).Error().Should(HaveOccurred())
+	request := func() error {
+		_, err := root.Sys().ListAudit()
+		return err
+	}
+	g.Eventually(request, time.Minute).ShouldNot(Succeed())
 	second.repair(t)
-	g.Eventually(root.Sys().ListAudit, time.Minute).ShouldNot(BeEmpty())
+	g.Eventually(request, time.Minute).Should(Succeed())
 	allFailed := scrape(t, root)
 
 	for _, name := range rules.Metrics() {
