@@ -120,7 +120,7 @@ type auditLoss struct {
 	file   *brokenFile
 	enable []func(context.Context) error // for each disabled device
 
-	blocked time.Time // when all devices failed
+	from, blocked time.Time // when one device failed, and when all failed
 }
 
 func (*auditLoss) Kind() string               { return "audit-loss" }
@@ -132,6 +132,7 @@ func (*auditLoss) Patience() time.Duration { return recordedWithin + 2*attemptTi
 
 // Inject makes the audit file unwritable.
 func (l *auditLoss) Inject(ctx context.Context) (_ fault.Injected, err error) {
+	l.from = time.Now()
 	l.file, err = breakFile(ctx, l.r.Target, l.pod, l.lost.file(), autoRestoreSeconds)
 	return l, err
 }
