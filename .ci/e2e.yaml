@@ -69,10 +69,14 @@
   prepare: eval "$(go run ./fixtures/cmd/images -test-programs bin/programs)"
   cases:
     - {estimate: 5, run: TestFullMatrixShamir}
+    - &logins {estimate: 0.5, run: TestFullAdminLogins} # repeats for the seeds that have no time for a matrix
     - {estimate: 5, run: TestFullMatrixKMS}
+    - *logins
     - {estimate: 5, run: TestFullMatrixOldVaultShamir}
+    - *logins
+    - *logins
+    - *logins
     - {estimate: 5, run: TestFullMatrixOldVaultKMS}
-    - {estimate: 0.5, run: TestFullAdminLogins}
 
 - name: robustness
   purpose: Random operations, faults and mistakes lose no keys and no write, and stop no Vault without its name.

@@ -26,7 +26,7 @@ const (
 
 var tls11 = conformance.Check{
 	ID: "TLS-11", Area: area, Level: conformance.Should, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
-	Title:     "certificates are renewed in time, and their expiry is exported",
+	Title:     "certificates are renewed, and their expiry is exported",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,
 	Assertion: "every pod's certificate has at least 168 h or a third of its lifetime left, and the sidecar exports that time for the expiry alert",

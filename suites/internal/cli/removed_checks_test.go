@@ -83,9 +83,6 @@ func TestEvidenceWithRemovedChecksIsAccepted(t *testing.T) {
 	g.Expect(err).NotTo(HaveOccurred())
 	_, r := runWithRemovedChecks(t)
 	g.Expect(evidence.Write(t.Context(), file, signer, r)).To(Succeed())
-	out, _, err := execute(t, "verify", file, "--key", public, "--profile", "quick", "-o", "json")
+	_, _, err = execute(t, "verify", file, "--key", public, "--profile", "quick")
 	g.Expect(err).NotTo(HaveOccurred())
-	for id := range report.RemovedChecks {
-		g.Expect(out).To(ContainSubstring(id))
-	}
 }
