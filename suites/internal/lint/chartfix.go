@@ -2,45 +2,30 @@ package lint
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"text/template"
 
-	"github.com/Masterminds/sprig/v3"
-	"go.yaml.in/yaml/v4"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/chartfix"
 )
 
-//go:embed chartfix.tmpl
-var chartFixText string
-
-var chartFixTemplate = sync.OnceValue(func() *template.Template {
-	return template.Must(template.New("").Funcs(sprig.HermeticTxtFuncMap()).Parse(chartFixText))
-})
-
-// addChartFix fixes the open findings in one document, because Helm replaces an entire list or string. It starts from
-// the rendered objects, so it also works for the output of helm template.
+// addChartFix fixes the open findings. It starts from the rendered objects, so it also works for the output of helm
+// template.
 func (b *builder) addChartFix(ctx context.Context, set *manifest.Set, file target.File) (err error) {
-	if b.vault.Container != "vault" || len(b.config) != 1 || b.config[0].name != "extraconfig-from-values.hcl" ||
+	if !chartfix.Applies(b.subject.start) ||
 		len(validation.IsDNS1123Subdomain(b.vault.GetName()+"."+asLabel(b.target.Namespace))) > 0 { // the template does not quote the name
 		return nil
 	}
-	var checks []string
+	var open []chartfix.Finding
 	for _, f := range b.openFindings() {
-		// A slow election, a missing retry_join and a single injector cannot be accepted, so only a finding adds their fixes.
-		advice := f.Check == "OPS-21" || f.Check == "OPS-26" || f.Check == "OPS-29"
-		if !slices.Contains(checks, f.Check) && (f.Cause != "" || advice && len(checks) > 0) {
-			checks = append(checks, f.Check)
-		}
+		open = append(open, chartfix.Finding{Check: f.Check, Cause: f.Cause})
 	}
+	checks := chartfix.Checks(open)
 	if len(checks) == 0 {
 		return nil
 	}
@@ -49,9 +34,11 @@ func (b *builder) addChartFix(ctx context.Context, set *manifest.Set, file targe
 		b.Notes = append(b.Notes, "No values are suggested, because they would overwrite a placeholder: substitute it first")
 		return nil
 	}
-	b.neighbors = b.subject.start.Neighbors(ctx, b.target)
-	traits, _ := b.target.Traits(ctx) // evaluate has read them
-	b.unsealerNeedsClientService = b.subject.start.ReadUnsealers(ctx, b.target, traits).Through(ctx, b.target.ClientServices...) != ""
+	objects := map[string]any{b.target.Workload(): b.vault.Unstructured.Object}
+	for name, o := range b.objects {
+		objects[name] = o.Object
+	}
+	b.chart = chartfix.New(ctx, b.target, b.subject.start, objects, open)
 	if set.Render != nil && b.verifyFix(ctx, set, file, checks) != nil {
 		var verified []string
 		for _, id := range checks {
@@ -63,7 +50,7 @@ func (b *builder) addChartFix(ctx context.Context, set *manifest.Set, file targe
 		}
 		checks = verified
 	}
-	b.FixValues, b.FixObjects, err = b.fixFor(checks, true)
+	b.FixValues, b.FixObjects, err = b.chart.Fix(checks, true)
 	for _, change := range slices.Backward(b.clientChanges) {
 		b.FixValues = "# Change this client at the same time. " + change + "\n" + b.FixValues
 		b.Notes = append(b.Notes, "The suggested values require a change of a client. "+change)
@@ -88,7 +75,7 @@ func (b *builder) openFindings() (all []Finding) {
 // for which it has values. A client that must follow the fix is only named, because it is another application.
 func (b *builder) verifyFix(ctx context.Context, set *manifest.Set, file target.File, checks []string) error {
 	invalid := errors.New("this chart does not accept them") // the errors may quote credentials
-	values, objects, err := b.fixFor(checks, false)
+	values, objects, err := b.chart.Fix(checks, false)
 	parsed, parseErr := manifest.ParseValues("fix-values.yaml", []byte(values))
 	if err != nil || parseErr != nil {
 		return invalid
@@ -118,7 +105,7 @@ func (b *builder) verifyFix(ctx context.Context, set *manifest.Set, file target.
 		}
 	}
 	for i, id := range checks {
-		without, _, _ := b.fixFor(slices.Concat(checks[:i], checks[i+1:]), false)
+		without, _, _ := b.chart.Fix(slices.Concat(checks[:i], checks[i+1:]), false)
 		removed := func(old Finding) bool { return old.Check == id && !slices.ContainsFunc(after.Findings, old.sameCause) }
 		if without != values && !slices.ContainsFunc(b.observed, removed) {
 			return errors.New("they would not remove the finding with this chart")
@@ -137,71 +124,6 @@ func (b *builder) verifyFix(ctx context.Context, set *manifest.Set, file target.
 func (b *builder) isAboutClient(f Finding) bool {
 	o, found := b.objects[f.Object]
 	return found && (f.Check == "ACT-03" || f.Check == "ISO-05") && o.File != b.vault.File && !slices.Contains(attachedKinds, o.GetKind())
-}
-
-// fixFor returns the values and the objects that fix the open findings of some checks. redact omits what may be a credential.
-func (b *builder) fixFor(checks []string, redact bool) (values, added string, _ error) {
-	open := map[string]bool{} // by check and by cause
-	for _, f := range b.openFindings() {
-		if kind, _, _ := strings.Cut(f.Cause, "/"); slices.Contains(checks, f.Check) {
-			open[f.Check], open[kind] = true, true
-		}
-	}
-	open["ISO-04"] = open["ISO-04"] && target.Startable(b.target.ImageIn(b.subject.start.Spec)) == nil
-	if b.unsealerNeedsClientService { // the advice of ACT-03 names the step that must come first
-		open["TLS-08"] = open["TLS-08"] && !open["sealed-pod-is-ready"] // its fix has the same readiness probe
-		open["service-publishes-unready-pods"], open["sealed-pod-is-ready"] = false, false
-	}
-	config := fixConfig(b.config[0].data, b.vault.GetName(), b.Vault.Replicas, open, redact)
-	objects := map[string]any{}
-	for name, o := range b.objects {
-		objects[name] = o.Object
-	}
-	var text strings.Builder
-	if err := chartFixTemplate().Execute(&text, map[string]any{
-		"Open": open, "Config": config, "Vault": b.Vault, "Name": b.vault.GetName(), "Namespace": b.target.Namespace, "Pod": b.subject.start.Spec,
-		"Workload": b.vault.Unstructured.Object, "Objects": objects, "Clients": b.neighbors, "AutoJoin": strings.Contains(b.config[0].data, "provider=k8s"),
-		"Redact": redact,
-	}); err != nil {
-		return "", "", err
-	}
-	var documents []string
-	for document := range strings.SplitSeq(text.String(), "\n---\n") {
-		var root yaml.Node
-		if err := yaml.Unmarshal([]byte(document), &root); err != nil {
-			return "", "", err
-		}
-		tidy(root.Content[0], textWidth-len("labelSelector"))
-		documents = append(documents, strings.TrimPrefix(encoded(&root), "{}\n"))
-	}
-	return documents[0], strings.Join(documents[1:], "---\n"), nil
-}
-
-// tidy removes empty sections, needless quotes and anything like a token, and breaks collections that exceed a width.
-func tidy(n *yaml.Node, width int) {
-	if !strings.Contains(n.Value, "@sha256:") { // a digest looks like a key
-		n.Value = bounded.Redact(n.Value)
-	}
-	if !slices.Contains([]string{"", "y", "n", "yes", "no", "on", "off"}, strings.ToLower(n.Value)) { // Helm reads YAML 1.1
-		n.Style = 0
-	}
-	for i, child := range slices.Backward(n.Content) {
-		section := n.Kind == yaml.MappingNode && i%2 == 1 && child.Style == 0 && child.Value == ""
-		if tidy(child, width-2); section && len(child.Content) == 0 {
-			n.Content = slices.Concat(n.Content[:i-1], n.Content[i+1:])
-		}
-	}
-	if n.Style == yaml.FlowStyle && n.LineComment == "" && len(encoded(n)) > width { // the encoder would move the comment
-		n.Style = 0
-	}
-}
-
-func encoded(n *yaml.Node) string {
-	var text strings.Builder
-	encoder := yaml.NewEncoder(&text)
-	encoder.SetIndent(2)
-	_ = encoder.Encode(n) // the node was decoded
-	return text.String()
 }
 
 // chartFix returns the fix as two files, each after a comment with its name.

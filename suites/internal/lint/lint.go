@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/chartfix"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/maintenance"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	runner "github.com/vaultproof/vaultproof/suites/internal/run"
@@ -132,14 +133,12 @@ type builder struct {
 	*locator
 	subject subject
 	target  *target.Target
-	// A fix must add nothing to the findings that were observed before finish, and must admit the neighbors.
-	observed  []Finding
-	neighbors []nextstart.Client
+	chart   *chartfix.Chart
+	// A fix must add nothing to the findings that were observed before finish.
+	observed []Finding
 	// With the last fix that was verified, unfixed lists the checks that keep an error, and clientChanges the findings
 	// about clients that must be changed with it.
 	unfixed, clientChanges []string
-	// unsealerNeedsClientService means that a fix must not remove sealed pods from the Services for clients.
-	unsealerNeedsClientService bool
 }
 
 // runChecks runs the static parts of the checks.

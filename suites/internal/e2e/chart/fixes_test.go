@@ -84,7 +84,7 @@ var withheldTLSFix = map[string]string{"root": "ISO-04", "own_configuration": "A
 
 func testFixes(t *testing.T) {
 	// The generator looks up each check and cause that it fixes in its map of open findings.
-	source := read(t, "../../lint/chartfix.tmpl") + read(t, "../../lint/chartfix_config.go")
+	source := read(t, "../../chartfix/values.tmpl") + read(t, "../../chartfix/config.go")
 	var fixable, exercised []string
 	for _, m := range regexp.MustCompile(`(?:\.Open |open\[)"([^"]+)"`).FindAllStringSubmatch(source, -1) {
 		fixable = append(fixable, m[1])
