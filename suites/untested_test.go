@@ -25,7 +25,7 @@ func TestEveryFaultOfFailoverHasAName(t *testing.T) {
 
 func TestPlanNamesTheUntestedFaults(t *testing.T) {
 	const failover = "Run `vaultproof failover"
-	const degraded = "Not tested: a degraded active pod. " + failover + " --run-checks RES-17`.\n"
+	const degraded = "  - a degraded active pod. " + failover + " --run-checks RES-17`.\n"
 	for name, c := range map[string]struct {
 		shape   string
 		options conformance.Options
@@ -33,23 +33,24 @@ func TestPlanNamesTheUntestedFaults(t *testing.T) {
 	}{
 		"certify on kind": {"the-hardened-stack", conformance.Options{Profile: "certify", KindCluster: "vaultproof"}, ""},
 		"quick on kind": {"the-hardened-stack", conformance.Options{Profile: "quick", KindCluster: "vaultproof"},
-			"Not tested: pod deletion, node loss, zone loss, quorum loss, a crash of all pods, a hung Vault, crash loops, " +
+			"  - pod deletion, node loss, zone loss, quorum loss, a crash of all pods, a hung Vault, crash loops, " +
 				"an isolated active pod, API server outages. " + failover + "`.\n" + degraded},
 		"failover": {"operator", conformance.Options{Profile: "failover"},
-			"Not tested: node loss. " + failover + " --manifests FILE`, which uses kind.\n" + degraded},
+			"  - node loss. " + failover + " --manifests FILE`, which uses kind.\n" + degraded},
 		"a selection": {"the-hardened-stack",
 			conformance.Options{Profile: "certify", KindCluster: "vaultproof", RunChecks: []string{"*", "!RES-06"}},
-			"Not tested: zone loss. " + failover + "` without --run-checks.\n"},
+			"  - zone loss. " + failover + "` without --run-checks.\n"},
 		"one pod": {"single", conformance.Options{Profile: "failover", KindCluster: "vaultproof"}, ""},
 		"an audit": {"chart-kms", conformance.Options{Profile: "audit"},
-			"Not tested: failover. " + failover + "` on a staging Vault.\n"},
+			"  - failover. " + failover + "` on a staging Vault.\n"},
 	} {
 		plan, _ := planOf(t, c.options, c.shape)
 		var out strings.Builder
-		g, got := NewWithT(t), ""
-		g.Expect(plan.Print(&out)).To(Succeed())
-		for line := range strings.Lines(out.String()) {
-			if strings.HasPrefix(line, "Not tested: ") {
+		NewWithT(t).Expect(plan.Print(&out)).To(Succeed())
+		_, list, _ := strings.Cut(out.String(), "\nNot tested:\n")
+		got := ""
+		for line := range strings.Lines(list) {
+			if strings.HasPrefix(line, "  - ") {
 				got += line
 			}
 		}

@@ -59,9 +59,10 @@ func (a *Alerts) Lines() (lines []string) {
 
 // AlertLines describes the alerts of every fault.
 func (r *Report) AlertLines() (lines []string) {
+	names := faultNamesIn(r.Faults)
 	for _, f := range inTime(r.Faults) {
 		for _, line := range f.Alerts.Lines() {
-			lines = append(lines, f.ID+" "+f.Kind+": "+line)
+			lines = append(lines, names.Replace(f.ID)+": "+line)
 		}
 	}
 	return lines

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-
-	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // Category is a group of checks that has its own result in addition to the overall verdict.
@@ -194,34 +192,4 @@ func (result *CategoryResult) add(r *Report, c Check) {
 	default:
 		result.Inconclusive++
 	}
-}
-
-// categoryView is a category as the terminal and the page show it.
-type categoryView struct{ Name, Result, Counts, Tone string }
-
-func categoryViews(r *Report, findings []finding) []categoryView {
-	tones := map[CategoryStatus]string{CategoryPassed: "good", CategoryFailed: "bad", CategoryInconclusive: "warn"}
-	var views []categoryView
-	for _, c := range r.CategoryResults() {
-		// Without the checks' own warnings, operations would simply pass on a Vault that has no backup.
-		c.Warnings += len(without(findings, func(f finding) bool { return !f.Warning || f.Category != c.Category }))
-		tone := tones[c.Result]
-		if c.Result == CategoryPassed && c.Warnings+c.Accepted > 0 {
-			tone = "warn"
-		}
-		counts := countsOf([]counted{
-			{c.Passed, "passed"}, {c.Failed, "failed"}, {c.Accepted, "accepted"}, {c.Warnings, english.Plural(c.Warnings, "warning", "warnings")},
-			{c.Blocked, Blocked}, {c.Inconclusive, "inconclusive"}, {c.Skipped, "skipped"},
-			{c.NotTested, Untested}, {c.NotApplicable - c.NotTested, NotApplicable},
-		})
-		// Without this, steady-state checks alone would read as a tested failover.
-		if c.Category == Resilience && c.Result == CategoryPassed && len(r.Faults) == 0 {
-			counts += "; no outage was measured"
-			if tone == "good" {
-				tone = ""
-			}
-		}
-		views = append(views, categoryView{string(c.Category), strings.ReplaceAll(string(c.Result), "-", " "), counts, tone})
-	}
-	return views
 }

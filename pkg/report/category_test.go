@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	. "github.com/onsi/gomega"
 )
 
 func TestCategoryOfACheck(t *testing.T) {
@@ -71,12 +73,11 @@ func TestAReportWithoutCategoriesGetsThem(t *testing.T) {
 	r := plaintextRun()
 	Judge(r, nil)
 	r.Categories = nil
-	for _, want := range []string{"resilience  passed        1 passed; no outage was measured\n", "hardening   failed        1 failed, 4 blocked\n", "operations  not checked\n"} {
-		if summary := verboseSummaryOf(t, r); !strings.Contains(summary, want) {
-			t.Errorf("the summary lacks %q:\n%s", want, summary)
-		}
-	}
-	if page := text(parsed(t, r, nil)); !strings.Contains(page, "hardening failed 1 failed, 4 blocked") {
-		t.Error("the page lacks the categories")
-	}
+	stored, err := Load(written(t, r, nil))
+	g := NewWithT(t)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(stored.Categories).To(HaveExactElements(
+		And(HaveField("Result", CategoryPassed), HaveField("Passed", 1)),
+		And(HaveField("Result", CategoryFailed), HaveField("Failed", 1), HaveField("Blocked", 4)),
+		HaveField("Result", CategoryNotChecked)))
 }

@@ -11,8 +11,11 @@ func TestHeadlineNamesWhatFailed(t *testing.T) {
 	service := failing("ACT-03", Must, "publishNotReadyAddresses", adviceFor("A Service routes to sealed pods", rankOutage))
 	for want, change := range map[string]func(*Report){
 		"NOT CERTIFIED (ACT-03 failed: A Service routes to sealed pods)": func(r *Report) { r.Checks = append(r.Checks, service) },
-		"NOT CERTIFIED (ACT-03 and TLS-05 failed)": func(r *Report) {
-			r.Checks = append(r.Checks, service, failing("TLS-05", Must, "tls_disable", adviceFor("plain HTTP", rankSafeguard)))
+		"NOT CERTIFIED (A Service routes to sealed pods; 1 other check failed)": func(r *Report) {
+			r.Checks = append(r.Checks, service, failing("TLS-05", Must, "tls_disable", nil))
+		},
+		"NOT CERTIFIED (OWN-01 and OWN-02 failed)": func(r *Report) {
+			r.Checks = append(r.Checks, failing("OWN-01", Must, "blue", nil), failing("OWN-02", Must, "green", nil))
 		},
 		"NOT CERTIFIED (routing violated)": func(r *Report) {
 			r.Promises[0] = Promise{Name: Routing, Status: Violated, Violations: []Violation{{Check: "ACT-04"}}}
@@ -39,8 +42,6 @@ func TestTileWithoutEvidenceIsNotGreen(t *testing.T) {
 	for name, removeEvidence := range map[string]func(*Report){
 		"Acknowledged writes lost": func(r *Report) { r.Promises[3].Status = NotVerified },
 		"Outages within budget":    func(r *Report) { r.Faults[0].Witness = "" },
-		"Checks passed":            func(r *Report) { r.Checks = []Check{inapplicableCheck(Skipped)} },
-		"resilience":               func(r *Report) { r.Faults = nil },
 	} {
 		g, r := NewWithT(t), runWithCustody(Held)
 		r.Faults[0].BudgetMS = 8000
@@ -80,8 +81,7 @@ func TestMarkdownCanGoIntoATicket(t *testing.T) {
 	inThisOrder(t, string(content(t, written(t, r, nil), MarkdownFile)),
 		"## Not certified (TLS-05 failed",
 		"Cluster prod-1, context staging, namespace vault · Vault 2.0.1, conda-forge's build · 31 March 2027, ",
-		"Not tested: partitions. Chaos Mesh is not installed.",
 		"- ✓ writes held: none of 310 writes was lost\n",
-		"| RES-04 node&#124;off | 2 of 2 confirmed | 41 s | 52 s | none | – | – |\n",
-		"longer budgets")
+		"| node&#124;off (RES-04) | 2 of 2 confirmed | 41 s | 52 s | none | – | – |\n",
+		"### Not tested", "- partitions. Chaos Mesh is not installed.", "longer budgets")
 }

@@ -8,9 +8,9 @@ type Consequence string
 
 // The consequences, from the most serious.
 const (
-	Exposure         Consequence = "exposure"
 	DataLoss         Consequence = "data"
 	Outage           Consequence = "outage"
+	Exposure         Consequence = "exposure"
 	MissingSafeguard Consequence = "safeguard"
 	// OtherConsequence applies to a check that declares no risk.
 	OtherConsequence Consequence = "other"
@@ -25,7 +25,7 @@ const (
 )
 
 var (
-	consequences      = []Consequence{Exposure, DataLoss, Outage, MissingSafeguard, OtherConsequence}
+	consequences      = []Consequence{DataLoss, Outage, Exposure, MissingSafeguard, OtherConsequence}
 	consequenceTitles = map[Consequence]string{
 		DataLoss: "Data at risk", Outage: "Outage risk", Exposure: "Secrets at risk", MissingSafeguard: "Hardening",
 	}

@@ -130,7 +130,7 @@ func diagnosisLines(r *Report) (lines []string) {
 		return cmp.Or(cmp.Compare(failedCheck(b), failedCheck(a)), cmp.Compare(b.OutageMS, a.OutageMS))
 	})
 	for _, f := range explained[:min(len(explained), most)] {
-		lines = append(lines, f.ID+": "+f.Diagnosis.Summary)
+		lines = append(lines, faultNamesIn(r.Faults).Replace(f.ID)+": "+f.Diagnosis.Summary)
 		for _, l := range f.lines(true) {
 			lines = append(lines, fmt.Sprintf("%9s  %s  %s", l.At, l.Source, l.Text))
 		}

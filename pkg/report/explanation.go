@@ -1,18 +1,15 @@
 package report
 
 import (
-	"fmt"
 	"slices"
-
-	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // explanation is what the terminal and the page show with a verdict.
 type explanation struct {
 	// Findings are all failures and warnings, most serious first.
 	Findings []finding
-	// First and Others are the remaining reasons for the verdict. The page shows them before and after the findings.
-	First, Others []reasonText
+	// Others are the remaining reasons for the verdict.
+	Others []reasonText
 	// Notes do not affect the verdict. Inapplicable are the notes on checks that do not apply, and are not in Notes.
 	Notes, Inapplicable []reasonText
 	// Slowdowns are those that only warn.
@@ -22,13 +19,11 @@ type explanation struct {
 	Conditions []string
 	// Untested are the lines on what the run did not test, and Limits name each such check and give its own statements.
 	Untested, Limits []string
-	Categories       []categoryView
 	Promises         []promiseView
 }
 
 func explain(r *Report) explanation {
 	e := explanation{Findings: findingsOf(r), Conditions: sentences(r.Conditions), Untested: untestedOf(r), Limits: limitsOf(r)}
-	e.Categories = categoryViews(r, e.Findings)
 	e.Promises, e.Slowdowns, e.OOMKills = promiseViews(r), r.slowdownTexts(false), oomTexts(r.OOMKills)
 	// report.json has the reasons and the notes in one list, in the wording of its release, so both are derived again.
 	verdict, reasons := r.evaluate()
@@ -44,8 +39,9 @@ func explain(r *Report) explanation {
 	e.Inapplicable = otherReasons(nil, without(reasons, func(s string) bool { return !isInapplicable(s) }), start)
 	// A reason for the verdict ends with its cause and the advice, so only its list of checks is shortened.
 	e.Others = otherReasons(e.Findings, without(reasons, isNote), fewerIDs)
-	if r.Verdict == Infrastructure { // why the run failed matters more than any finding
-		e.First, e.Others = e.Others, nil
+	names := faultNamesIn(r.Faults)
+	for i, reason := range e.Others {
+		e.Others[i].Head = names.Replace(reason.Head)
 	}
 	return e
 }
@@ -73,26 +69,12 @@ func blockingChecks(findings []finding) (ids []string) {
 	return ids
 }
 
-// mostSerious returns the first n risks, and a sentence about the rest.
-func (e explanation) mostSerious(n int) (top []finding, more string) {
-	risks := e.Risks()
-	if len(risks) <= n+1 { // the sentence would take as much room as one finding
-		return risks, ""
-	}
-	more = fmt.Sprintf("%d more under Findings", len(risks)-n)
-	if failed := blockingChecks(risks[n:]); len(failed) > 0 {
-		more += ", where " + english.List(failed) + " failed"
-	}
-	return risks[:n], more + "."
-}
-
 // qualifications returns the labeled sentences that accompany the verdict without changing it.
 func (e explanation) qualifications() []string {
 	labeled := func(label string, texts []string) []string {
 		return textsOf(texts, func(text string) string { return label + ": " + text })
 	}
-	return slices.Concat(labeled("Out of memory", e.OOMKills), labeled("Slower", e.Slowdowns),
-		labeled("Condition", e.Conditions), e.Untested)
+	return slices.Concat(labeled("Out of memory", e.OOMKills), labeled("Slower", e.Slowdowns), labeled("Condition", e.Conditions))
 }
 
 // Risk is one cause of failures or warnings, with its fix.
@@ -117,5 +99,5 @@ func (r *Report) Risks() (risks []Risk, others []string) {
 	for _, f := range e.Risks() {
 		risks = append(risks, Risk{f.consequence, f.Checks, f.denies(), f.Headline(), f.evidence(), f.Fix})
 	}
-	return risks, textsOf(slices.Concat(e.First, e.Others), func(reason reasonText) string { return reason.Head })
+	return risks, textsOf(e.Others, func(reason reasonText) string { return reason.Head })
 }

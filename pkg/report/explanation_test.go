@@ -30,10 +30,10 @@ func TestOnlyReasonsAreShownWithTheVerdict(t *testing.T) {
 	r := failoverRun()
 	doc := parsed(t, r, nil)
 	summary := verboseSummaryOf(t, r)
-	head, _, _ := strings.Cut(summary, "\n  resilience ")
+	head, _, _ := strings.Cut(summary, "  outages ")
 	for where, shown := range map[string]struct{ verdict, all string }{
 		"the terminal": {head, summary},
-		"the page":     {text(elements(doc, "section")[0]), text(doc)},
+		"the page":     {strings.Join(textsOf(elements(doc, "section")[:3], text), ""), text(doc)},
 	} {
 		for _, want := range []string{"TLS-05 failed: Vault speaks plain HTTP", "This run unsealed the pods <itself>.", "OPS-07 failed"} {
 			if !strings.Contains(shown.verdict, want) {
@@ -45,7 +45,7 @@ func TestOnlyReasonsAreShownWithTheVerdict(t *testing.T) {
 				t.Errorf("%s must show %q, and not with the verdict:\n%s", where, note, shown.verdict)
 			}
 		}
-		if !strings.Contains(shown.verdict, "Not tested: partitions. Chaos Mesh is not installed.") {
+		if !strings.Contains(shown.verdict, "partitions. Chaos Mesh is not installed.") {
 			t.Errorf("%s does not name the fault that was left out:\n%s", where, shown.all)
 		}
 		if strings.Contains(shown.all, "RES-05 is not applicable") {
@@ -64,7 +64,7 @@ func TestOutagesWithoutABudget(t *testing.T) {
 	}
 }
 
-// chartRun has more findings than the verdict box shows, and their areas are ordered against their risks.
+// chartRun has findings whose areas are ordered against their risks.
 func chartRun() *Report {
 	r := plaintextRun()
 	add := func(id, area string, rank int) {
@@ -95,15 +95,13 @@ func inThisOrder(t *testing.T, text string, parts ...string) {
 func TestFindingsAreListedByRisk(t *testing.T) {
 	r := chartRun()
 	ranked := []string{
-		"Secrets at risk", "TLS-05", "BOOT-07", "OPS-02", "Outage risk", "ISO-09", "Hardening", "ISO-04", "ISO-08", "Other findings", "OWN-01",
+		"Outage risk", "ISO-09", "Secrets at risk", "TLS-05", "BOOT-07", "OPS-02", "Hardening", "ISO-04", "ISO-08", "Other findings", "OWN-01",
 	}
-	inThisOrder(t, summaryOf(t, r), append(ranked, "vaultproof explain TLS-05")...)
+	inThisOrder(t, summaryOf(t, r), append(ranked, "vaultproof explain ISO-09")...)
 	sections := elements(parsed(t, r, nil), "section")
-	inThisOrder(t, text(sections[0]), "7 findings prevent certification.", "TLS-05", "BOOT-07", "OPS-02", "ISO-09", "Fix: Fix ISO-09.", "ISO-04",
-		"2 more under Findings, where ISO-08 and OWN-01 failed.")
-	inThisOrder(t, text(sections[1]), "resilience passed", "hardening failed")
-	inThisOrder(t, text(sections[2]), ranked...)
-	inThisOrder(t, text(sections[2]), "Findings", "Remediation Fix BOOT-07.")
+	inThisOrder(t, text(sections[0]), "problem of ISO-09", "7 failed, 4 blocked.")
+	inThisOrder(t, text(sections[1]), ranked...)
+	inThisOrder(t, text(sections[1]), "Findings", "Fix: Fix ISO-09.", "Fix: Fix BOOT-07.")
 }
 
 func TestNotesOfAnEarlierReleaseStayNotes(t *testing.T) {

@@ -45,7 +45,7 @@ var faultActions = map[string]string{
 // Fault describes a fault in the columns of [Painter.Line]: what was done, which pod took over, and how long clients
 // waited.
 func (p Painter) Fault(f Fault) string {
-	line := fmt.Appendf(nil, "  → %-18s %s", f.ID, f.description())
+	line := fmt.Appendf(nil, "  → %-18s %s", f.Kind, f.description())
 	if summary := f.diagnosis().Summary; summary != "" {
 		line = append(line, ". "+summary...)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // trialsView is a part of the table of faults: the trials of one kind of fault.
@@ -32,7 +33,6 @@ type outageView struct {
 
 // dot is one trial on the scale.
 type dot struct {
-	ID   string
 	At   float64 // percent
 	Tone string
 	Says string
@@ -41,7 +41,7 @@ type dot struct {
 // faultView is one trial.
 type faultView struct {
 	Fault
-	Tone            string
+	Name, Tone      string
 	Outage          string
 	Figures         []fact // times after the injection
 	ClientOutage    string
@@ -75,8 +75,9 @@ func trialViews(faults []Fault) []trialsView {
 		scale = scales{max(scale.dots, f.OutageMS, f.BudgetMS), max(scale.bars, f.OutageMS)}
 	}
 	var views []trialsView
+	names := faultNamesIn(faults)
 	for _, t := range trialsByRole(faults) {
-		views = append(views, trialsViewOf(t, scale))
+		views = append(views, trialsViewOf(t, scale, names))
 	}
 	return views
 }
@@ -107,14 +108,15 @@ func problemsFirst(views []trialsView, checks []Check) []trialsView {
 // maxOpenTrials is how many trials of a fault the page shows without a click.
 const maxOpenTrials = 5
 
-func trialsViewOf(t Trials, scale scales) trialsView {
+func trialsViewOf(t Trials, scale scales, names *strings.Replacer) trialsView {
 	v := trialsView{Trials: t, Tone: t.tone(), Open: len(t.Faults) <= maxOpenTrials, Figures: t.figures()}
 	proved, budget := 0, t.budget()
 	for _, f := range t.Faults {
 		row := faultViewOf(f, scale.bars)
+		row.Name = names.Replace(f.ID)
 		v.Rows, v.Open = append(v.Rows, row), v.Open || row.Summary != ""
 		v.Lost += f.AckedWritesLost
-		v.Outage.Dots = append(v.Outage.Dots, dot{ID: f.ID, At: round(f.OutageMS / scale.dots * 100), Tone: row.Tone, Says: f.ID + ": " + row.Outage})
+		v.Outage.Dots = append(v.Outage.Dots, dot{At: round(f.OutageMS / scale.dots * 100), Tone: row.Tone, Says: row.Name + ": " + row.Outage})
 		if f.Witnessed() {
 			proved++
 		}
@@ -144,22 +146,15 @@ func (t Trials) figures() []fact {
 			election, loading = append(election, total[StageElection]), append(loading, total[StageLoading])
 		}
 	}
-	var elected, loaded, responses, timeouts, longest string
+	var elected, loaded, longest string
 	prober, client := t.outages()
 	if len(loading) > 0 && prober.quantile(.5).OutageMS > 0 {
 		elected, loaded = span(SpreadOf(election).Median), span(SpreadOf(loading).Median)
 	}
-	if sum := failuresOf(t.Faults); sum != nil {
-		responses, timeouts = group(sum.Responses), group(sum.Timeouts)
-	}
 	if len(client) > 0 {
 		longest = outageText(client.quantile(1))
 	}
-	return []fact{
-		{"election", elected}, {"loading", loaded},
-		{"failed requests", prober.failed()}, {"error responses", responses}, {"prober timeouts", timeouts},
-		{"default client", longest}, {"its failed requests", client.failed()},
-	}
+	return []fact{{"election", elected}, {"loading", loaded}, {"failed requests", prober.failed()}, {"default client", longest}}
 }
 
 // faultViewOf draws the bar so that scale milliseconds fill it.

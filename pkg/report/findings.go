@@ -14,8 +14,6 @@ type finding struct {
 	Checks                     []string // ids
 	Blocks                     []string // ids of the checks that it blocks
 	Cause                      string   // set if Checks are blocked by a check that did not fail in this run
-	Category                   Category
-	Level                      string
 	Problem, Cost, Fix, Change string
 	Observed                   []string
 	Accepted                   string // owner, last day and reason of the acceptance
@@ -29,6 +27,7 @@ type finding struct {
 	objects     []string // what they concern, if the check names it
 	reasons     []string // the verdict's reasons that the finding replaces
 	parts       []string // the separate observations, if Observed is the check's entire reason
+	optional    bool     // its check is a SHOULD
 	quotes      bool     // it has no headline of its own, so Problem is the start of Observed
 }
 
@@ -57,11 +56,20 @@ func findingsOf(r *Report) []finding {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b finding) int {
-		// At equal risk, a cause that fails more checks comes first.
-		return cmp.Or(compareFindings(a, b), cmp.Compare(len(b.Checks)+len(b.Blocks), len(a.Checks)+len(a.Blocks)))
+		return cmp.Or(
+			compareFindings(a, b), trueFirst(a.imminent(), b.imminent()), trueFirst(!a.optional, !b.optional),
+			cmp.Compare(len(b.Checks)+len(b.Blocks), len(a.Checks)+len(a.Blocks)),
+		)
 	})
+	names := faultNamesIn(r.Faults)
+	for i, f := range all {
+		all[i].Problem, all[i].Observed, all[i].parts = names.Replace(f.Problem), textsOf(f.Observed, names.Replace), textsOf(f.parts, names.Replace)
+	}
 	return all
 }
+
+// imminent reports whether the next restart of a pod is enough to do the harm.
+func (f finding) imminent() bool { return slices.Contains(f.causes, "manual-unseal") }
 
 // compareFindings orders the more serious finding first.
 func compareFindings(a, b finding) int {
@@ -152,8 +160,8 @@ func warningOf(c Check, w Warning) finding {
 
 func newFinding(c Check, advice *Advice, cause string, observed []string) finding {
 	f := finding{
-		Checks: []string{c.ID}, Category: c.Category(), Level: c.Level, Observed: slices.Clone(observed),
-		consequence: consequenceOf(c, advice), id: c.ID,
+		Checks: []string{c.ID}, Observed: slices.Clone(observed),
+		consequence: consequenceOf(c, advice), id: c.ID, optional: c.Level == Should,
 	}
 	if advice != nil {
 		f.Problem, f.Cost, f.Fix, f.Change = advice.Problem, advice.Cost, advice.Fix, advice.Change

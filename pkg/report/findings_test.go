@@ -29,7 +29,7 @@ func TestFindingsAreSortedAndGrouped(t *testing.T) {
 	for _, f := range findingsOf(r) {
 		got = append(got, strings.Join(f.Checks, "+")+" "+f.Problem)
 	}
-	want := []string{"TLS-07 Wrong names", "TLS-12 No HSTS", "TLS-05+TLS-06 No TLS", "OWN-01 it is blue", "TLS-01 TLS ends before Vault"}
+	want := []string{"TLS-05+TLS-06 No TLS", "TLS-07 Wrong names", "TLS-12 No HSTS", "OWN-01 it is blue", "TLS-01 TLS ends before Vault"}
 	if !slices.Equal(got, want) {
 		t.Errorf("findings\n%q, want\n%q", got, want)
 	}

@@ -46,12 +46,9 @@ func WriteHistory(artifacts string) error {
 	return writeFile(path, func(b *bytes.Buffer) error { return render(b, "history.gohtml", history) })
 }
 
-// refreshHistory adds an upgrade or a drill to an existing page. The page has no result that the reports lack, so an
-// error is only a warning.
-func refreshHistory(artifacts string) {
-	if !exists(filepath.Join(artifacts, HistoryFile)) {
-		return
-	}
+// RefreshHistory is [WriteHistory] for the end of a run. The page has no result that the reports lack, so an error is
+// only a warning.
+func RefreshHistory(artifacts string) {
 	if err := WriteHistory(artifacts); err != nil {
 		slog.Warn("cannot write the history page", "reason", err.Error())
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/onsi/gomega"
 	"golang.org/x/net/html"
 
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -199,6 +200,36 @@ func TestHistorySeparatesVaultsAndProfiles(t *testing.T) {
 	if want := []string{"verdict ✓✓", "verdict ✕", "verdict ✓"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+func TestHistoryLinksAndPlotsEveryDrill(t *testing.T) {
+	g, dir := gomega.NewWithT(t), t.TempDir()
+	if *sampleDir != "" {
+		dir = filepath.Join(*sampleDir, "drills")
+	}
+	var links []string
+	for night, drill := range []*Drill{
+		{Taken: sampleStart, AgeMS: 3_600_000, RecoveryMS: 10_000}, {}, {Taken: sampleStart, AgeMS: 7_200_000, RecoveryMS: 40_000}, nil,
+	} {
+		r := sampleNight(night)
+		r.Profile, r.Faults, r.Promises, r.Upgrade, r.Drill = drillProfile, nil, nil, &Upgrade{}, drill
+		switch night {
+		case 1:
+			setStatus(r, "ACT-03", Failed, "the backup is truncated")
+		case 3:
+			r.Profile = "upgrade gate from 2.0.1 to 2.0.4"
+		}
+		Judge(r, nil)
+		g.Expect(WriteUpgrade(dir, r, "")).To(gomega.Succeed())
+		links = append(links, "./"+r.RunID+"/"+HTMLFile)
+	}
+	doc, err := html.Parse(bytes.NewReader(content(t, dir, HistoryFile)))
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	g.Expect(textsOf(elements(doc, "a"), func(n *html.Node) string { return attribute(n, "href") })).To(gomega.ContainElements(links))
+	g.Expect(gridOf(doc)).To(gomega.Equal([]string{"verdict ✓", "verdict ✓✕✓", "ACT-03 changed ✓✕✓"}))
+	g.Expect(textsOf(elements(doc, "figcaption"), text)).To(gomega.Equal([]string{"Recovery time latest: 40 s", "Backup age latest: 2 h 0 min"}))
+	g.Expect(textsOf(elements(doc, "path"), func(n *html.Node) string { return attribute(n, "d") })).To(
+		gomega.Equal([]string{"M16.7 75.0h0M83.3 0.0h0", "M16.7 50.0h0M83.3 0.0h0"}))
 }
 
 func TestHistoryNamesAndSkipsDamagedReports(t *testing.T) {

@@ -111,37 +111,50 @@ func outagePlotOf(byRun []Trials) (plot outagePlot) {
 	return plot
 }
 
-// sizePlot shows one part of Vault's size by run, on the same axis as the outages. Dots is SVG path data.
-type sizePlot struct{ Name, Top, Dots string }
+// valuePlot shows one figure by run, on the same axis as the outages. Dots is SVG path data.
+type valuePlot struct{ Name, Latest, Top, Dots string }
 
-// sizePlots returns a plot for each part that affects a failover, unless it was always zero or unknown.
-func sizePlots(runs []*Report) []sizePlot {
-	plots := []sizePlot{sizePlotOf(runs, "mounts", func(s *Size) (int64, bool) { return s.TotalMounts(), s.Mounts != nil })}
-	for _, q := range []Quantity{Entities, Leases, Data} {
-		plots = append(plots, sizePlotOf(runs, q, func(s *Size) (int64, bool) {
-			n, known := s.Counts[q]
-			return n, known
-		}))
-	}
-	return without(plots, func(p sizePlot) bool { return p.Dots == "" })
+// drillPlots returns the recovery time and the age of the backup, unless no run has them.
+func drillPlots(runs []*Report) []valuePlot {
+	format := func(ms int64) string { return span(float64(ms)) }
+	drill := func(r *Report) *Drill { return cmp.Or(r.Drill, &Drill{}) }
+	return slices.Concat(
+		plotOf(runs, "Recovery time", format, func(r *Report) (int64, bool) { return int64(drill(r).RecoveryMS), drill(r).RecoveryMS > 0 }),
+		plotOf(runs, "Backup age", format, func(r *Report) (int64, bool) { return int64(drill(r).AgeMS), !drill(r).Taken.IsZero() }),
+	)
 }
 
-// sizePlotOf draws no dot for a run in which the value is unknown.
-func sizePlotOf(runs []*Report, q Quantity, value func(*Size) (int64, bool)) sizePlot {
-	values, top := map[int]int64{}, int64(0)
-	for i, r := range runs {
-		if r.Target.Size == nil {
-			continue
-		}
-		if n, known := value(r.Target.Size); known {
-			values[i], top = n, max(top, n)
+// sizePlots returns a plot for each part of Vault's size that affects a failover.
+func sizePlots(runs []*Report) []valuePlot {
+	size := func(r *Report) *Size { return cmp.Or(r.Target.Size, &Size{}) }
+	const mounts Quantity = "mounts"
+	plots := plotOf(runs, string(mounts), mounts.format, func(r *Report) (int64, bool) { return size(r).TotalMounts(), size(r).Mounts != nil })
+	for _, q := range []Quantity{Entities, Leases, Data} {
+		plots = append(plots, plotOf(runs, string(q), q.format, func(r *Report) (int64, bool) {
+			n, known := size(r).Counts[q]
+			return n, known
+		})...)
+	}
+	return plots
+}
+
+// plotOf returns one plot, or none if the value was always zero or unknown. A run in which it is unknown has no dot.
+func plotOf(runs []*Report, name string, format func(int64) string, value func(*Report) (int64, bool)) []valuePlot {
+	top := int64(0)
+	for _, r := range runs {
+		if n, known := value(r); known {
+			top = max(top, n)
 		}
 	}
-	plot := sizePlot{Name: string(q), Top: q.format(top)}
-	for i := range runs {
-		if n, known := values[i]; known && top > 0 {
+	if top == 0 {
+		return nil
+	}
+	plot := valuePlot{Name: name, Top: format(top)}
+	for i, r := range runs {
+		if n, known := value(r); known {
+			plot.Latest = format(n)
 			plot.Dots += fmt.Sprintf("M%g %.1fh0", plotX(float64(i), len(runs)), 100-float64(n)/float64(top)*100)
 		}
 	}
-	return plot
+	return []valuePlot{plot}
 }

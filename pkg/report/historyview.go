@@ -18,7 +18,7 @@ type historyPage struct {
 	Skipped []SkippedRun
 }
 
-// seriesView shows the runs of one profile on one Vault.
+// seriesView shows the runs of one Vault that have the same seriesName.
 type seriesView struct {
 	Name, ID string
 	Runs     []runView // oldest first
@@ -28,7 +28,7 @@ type seriesView struct {
 	Promises, Checks   []gridRow
 	Versions           []versionChange
 	Plots              []outagePlot
-	Sizes              []sizePlot
+	Figures            []valuePlot
 }
 
 type runView struct {
@@ -65,16 +65,12 @@ func (row gridRow) Flaps() bool { return row.recentChanges > 2 }
 func historyOf(root string, runs []*Report, skipped []SkippedRun, now time.Time) historyPage {
 	p := historyPage{Skipped: skipped, Built: now.UTC().Format(historyTime)}
 	for _, vault := range vaultsOf(runs) {
-		row, profiles := vaultRowOf(root, vault, now), map[string]vaultRuns{}
-		for _, r := range vault {
-			profiles[r.Profile] = append(profiles[r.Profile], r)
-		}
-		for _, r := range vault {
-			if series := profiles[r.Profile]; r.Upgrade == nil && r == series.last() {
-				v := seriesViewOf(root, series[max(0, len(series)-mostRuns):])
-				v.Name, v.ID = row.Name+" · profile "+r.Profile, fmt.Sprint("series-", len(p.Series))
-				p.Series, row.Anchor = append(p.Series, v), v.ID
-			}
+		row, all := vaultRowOf(root, vault, now), groupBy(vault, (*Report).seriesName)
+		slices.SortStableFunc(all, func(a, b []*Report) int { return byStart(a[len(a)-1], b[len(b)-1]) })
+		for _, series := range all {
+			v := seriesViewOf(root, series[max(0, len(series)-mostRuns):])
+			v.Name, v.ID = row.Name+" · "+series[0].seriesName(), fmt.Sprint("series-", len(p.Series))
+			p.Series, row.Anchor = append(p.Series, v), v.ID
 		}
 		p.Vaults = append(p.Vaults, row)
 	}
@@ -85,12 +81,23 @@ func historyOf(root string, runs []*Report, skipped []SkippedRun, now time.Time)
 	return p
 }
 
+// seriesName names the runs that the page shows together. The profile of an upgrade has its versions, so it rarely repeats.
+func (r *Report) seriesName() string {
+	switch {
+	case r.Profile == drillProfile:
+		return "drills"
+	case r.Upgrade != nil:
+		return "gates and upgrades"
+	}
+	return "profile " + r.Profile
+}
+
 const historyTime = "2 Jan 2006, 15:04 UTC"
 
 func seriesViewOf(root string, runs []*Report) seriesView {
 	latest := runs[len(runs)-1]
 	v := seriesView{
-		Slowdowns: latest.slowdownTexts(false), Plots: outagePlots(runs), Sizes: sizePlots(runs),
+		Slowdowns: latest.slowdownTexts(false), Plots: outagePlots(runs), Figures: append(drillPlots(runs), sizePlots(runs)...),
 		Promises: promiseRows(runs), Checks: changedChecks(runs), Versions: versionChanges(runs),
 	}
 	for _, r := range runs {
@@ -120,6 +127,7 @@ func runViewOf(root string, r *Report) runView {
 	return v
 }
 
+// promiseRows omits the promises that no run has evaluated.
 func promiseRows(runs []*Report) (rows []gridRow) {
 	for _, name := range []PromiseName{Routing, Reunseal, Custody, Writes} {
 		row := gridRow{Name: string(name), Cells: make([]gridCell, len(runs))}
@@ -130,7 +138,9 @@ func promiseRows(runs []*Report) (rows []gridRow) {
 				}
 			}
 		}
-		rows = append(rows, row)
+		if slices.ContainsFunc(row.Cells, func(c gridCell) bool { return c.Class == Passed || c.Class == Failed }) {
+			rows = append(rows, row)
+		}
 	}
 	return rows
 }

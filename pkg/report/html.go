@@ -27,9 +27,7 @@ type page struct {
 	WritesVerified        bool
 	heading
 	explanation
-	// Top are the findings that the verdict box shows, and More summarizes the others.
-	Top    []finding
-	More   string
+	Fixes  []FixFile
 	Tally  tally
 	Tiles  []tile
 	Facts  []fact
@@ -58,7 +56,7 @@ func headingOf(r *Report) heading {
 	return heading{
 		Where:    r.Target.where(),
 		Started:  r.Started.UTC().Format("2 January 2006, 15:04 UTC"),
-		Duration: span(float64(r.Ended.Sub(r.Started).Milliseconds())),
+		Duration: span(r.Ended.Sub(r.Started).Seconds() * 1000),
 	}
 }
 
@@ -135,7 +133,8 @@ func asset[T template.CSS | template.JS](name string) (T, error) {
 func pageOf(r *Report, events []timeline.Event) page {
 	p := page{
 		Report: r, Title: r.withAccepted(r.Verdict.form().title), Headline: r.headline(), WritesVerified: r.writesVerified(),
-		Tally:    r.tallyOf(r.Checks),
+		Tally:    r.tallyOf(r.counted()),
+		Fixes:    FixFiles(r.FixValues, r.FixObjects),
 		Chart:    chartOf(r, events),
 		Facts:    factsOf(r),
 		Nodes:    nodesOf(r.Target.Nodes),
@@ -151,11 +150,12 @@ func pageOf(r *Report, events []timeline.Event) page {
 		p.Jumps = TrialsOf(r.Faults)
 	}
 	p.explanation = explain(r)
-	p.Lead = leadOf(r, p.Tally, p.explanation)
-	p.Top, p.More = p.mostSerious(topFindings)
-	p.Tiles = tilesOf(r, p.Tally, p.Chart)
+	p.Lead = leadOf(r, p.Tally)
+	if len(r.Faults) > 0 {
+		p.Tiles = tilesOf(r, p.Chart)
+	}
 	p.Images, p.Found, p.Unseen, p.Traits = facts(r.Target.Images), facts(r.Target.Found), facts(r.Target.Unseen), r.Target.Traits
-	for _, checks := range byArea(r.Checks) {
+	for _, checks := range byArea(r.counted()) {
 		a := areaView{Name: areaTitle(checks[0].Area), Tally: r.tallyOf(checks)}
 		for _, c := range checks {
 			view := checkViewOf(c)
@@ -169,9 +169,6 @@ func pageOf(r *Report, events []timeline.Event) page {
 	}
 	return p
 }
-
-// topFindings limits the findings in the verdict box, so that the categories stay on the first screen.
-const topFindings = 5
 
 // maxJumps is how many faults get a button each.
 const maxJumps = 8
@@ -189,11 +186,11 @@ func pictures(dir string) []string {
 }
 
 // leadOf is the one sentence under the verdict.
-func leadOf(r *Report, t tally, e explanation) string {
+func leadOf(r *Report, t tally) string {
+	s := fmt.Sprintf("Profile %s: %d of %s passed", r.Profile, t.Passed, english.Count(t.All, "check"))
+	s = strings.Join(nonEmpty(s, t.others()), ", ")
 	switch r.Verdict {
 	case Certified:
-		s := fmt.Sprintf("Profile %s: %d of %s passed", r.Profile, t.Passed, english.Count(t.All, "check"))
-		s = strings.Join(nonEmpty(s, t.others()), ", ")
 		if n := len(r.Faults); n > 0 {
 			s += ". " + english.CountOf(n, "fault was", "faults were") + " injected and confirmed"
 			if r.writesVerified() {
@@ -202,10 +199,7 @@ func leadOf(r *Report, t tally, e explanation) string {
 		}
 		return s + "."
 	case NotCertified:
-		if n := len(blockingFindings(e.Findings)); n > 0 {
-			return english.Count(n, "finding") + english.Plural(n, " prevents", " prevent") + " certification."
-		}
-		return "" // the headline and the reasons state the cause
+		return s + "."
 	case VerdictPassed:
 		return "The checks that ran passed, but the profile requires others too."
 	case Infrastructure:

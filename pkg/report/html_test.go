@@ -180,7 +180,7 @@ func TestPageOfAnEmptyReport(t *testing.T) {
 	r := &Report{Broken: "kind could not start a node"}
 	Judge(r, nil)
 	body := text(elements(parsed(t, r, nil), "body")[0])
-	for _, word := range []string{"No verdict", "kind could not start a node.", "No check was run.", "No fault was injected", "No events were recorded."} {
+	for _, word := range []string{"No verdict", "kind could not start a node.", "No check was run."} {
 		if !strings.Contains(body, word) {
 			t.Errorf("the page lacks %q", word)
 		}

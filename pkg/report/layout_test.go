@@ -28,7 +28,11 @@ func collapsed(t *testing.T, doc *html.Node, name, content string) bool {
 	if i < 0 {
 		t.Fatalf("the page has no <%s> with %q", name, content)
 	}
-	for parent := range all[i].Ancestors() {
+	shown := all[i]
+	if name == "summary" { // it is visible whenever its details element is
+		shown = shown.Parent
+	}
+	for parent := range shown.Ancestors() {
 		if parent.Data == "details" && !slices.ContainsFunc(parent.Attr, func(a html.Attribute) bool { return a.Key == "open" }) {
 			return true
 		}
@@ -45,11 +49,11 @@ func TestPageShowsFaultsAfterFindings(t *testing.T) {
 		}
 		return strings.Join(ids, " ")
 	}
-	if got, want := sections(), "findings faults axis untested expiry notes target checks"; got != want {
+	if got, want := sections(), "findings untested faults axis expiry notes target checks"; got != want {
 		t.Errorf("got the sections %q, want %q", got, want)
 	}
 	r.Faults = nil
-	if got, want := sections(), "findings faults untested expiry notes target axis checks"; got != want {
+	if got, want := sections(), "findings untested expiry notes target checks"; got != want {
 		t.Errorf("without faults, got the sections %q, want %q", got, want)
 	}
 }
@@ -60,7 +64,7 @@ func TestPageCollapsesOnlyWhatNeedsNoAction(t *testing.T) {
 	if !collapsed(t, doc, "li", "there is no agent injector") {
 		t.Error("the note on a check that does not apply is not collapsed")
 	}
-	if collapsed(t, doc, "li", "the backup is external") || collapsed(t, doc, "li", "expires in 2 hours") || collapsed(t, doc, "th", "<b>ci</b>") {
+	if collapsed(t, doc, "li", "the backup is external") || collapsed(t, doc, "summary", "expires in 2 hours") || collapsed(t, doc, "th", "<b>ci</b>") {
 		t.Error("a remark, a warning or an urgent end date is collapsed")
 	}
 	i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == "OPS-32" })
@@ -107,7 +111,7 @@ func TestPageShowsProblemsThenFaultsWithABudget(t *testing.T) {
 	r.Faults = append(r.Faults, Fault{Check: "TLS-10"})
 	Judge(r, nil)
 	doc := parsed(t, r, nil)
-	order := textsOf(elements(doc, "tbody"), func(n *html.Node) string { return text(elements(n, "b")[0]) })
+	order := textsOf(elements(doc, "tbody"), func(n *html.Node) string { return text(elements(n, "span")[0]) })
 	if want := []string{"RES-05", "TEN-08", "TLS-10", "RES-02", "ACT-06", "REH-01", "ACT-05"}; !slices.Equal(order, want) {
 		t.Errorf("got the faults %q, want %q", order, want)
 	}

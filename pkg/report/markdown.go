@@ -64,7 +64,7 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 	fmt.Fprintf(b, "## %s\n", EscapeMarkdown(r.WithScope(r.Verdict.form().title)))
 	heading, vault := headingOf(r), "Vault "+cmp.Or(r.Target.vault(), "of an unknown version")
 	paragraph(strings.Join(nonEmpty(heading.Where, vault, heading.Started), " · "))
-	for _, text := range slices.Concat(textsOf(slices.Concat(e.First, e.Others), reasonText.full), e.qualifications()) {
+	for _, text := range slices.Concat(textsOf(e.Others, reasonText.full), e.qualifications()) {
 		paragraph(text)
 	}
 	group := ""
@@ -93,14 +93,14 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 	for _, t := range problemsFirst(trialViews(r.Faults), r.Checks) {
 		prober, client := t.outages()
 		cells := []string{
-			t.Check + " " + t.Kind, t.Proved, t.Outage.Median, t.Outage.Max, cmp.Or(t.Outage.Budget+t.Outage.Limits, "none"),
+			t.Kind + " (" + t.Check + ")", t.Proved, t.Outage.Median, t.Outage.Max, cmp.Or(t.Outage.Budget+t.Outage.Limits, "none"),
 			cmp.Or(prober.failed(), "–"), cmp.Or(client.summary(), "–"),
 		}
 		fmt.Fprintf(b, "| %s |\n", strings.Join(textsOf(cells, EscapeMarkdown), " | "))
 	}
 	markdownList(b, "\n### Alerts\n", r.AlertLines())
-	markdownList(b, "\n### Not tested\n", slices.Concat(e.Limits, r.Samples()))
+	markdownList(b, "\n### Not tested\n", slices.Concat(e.Untested, e.Limits, r.Samples()))
 	markdownList(b, "\n### Notes\n", textsOf(e.Notes, reasonText.full))
-	paragraph(fmt.Sprintf("Run %s, profile %s: %s.", r.RunID, r.Profile, r.tallyOf(r.Checks)))
+	paragraph(fmt.Sprintf("Run %s, profile %s: %s.", r.RunID, r.Profile, r.tallyOf(r.counted())))
 	return nil
 }

@@ -24,8 +24,12 @@ const longestOutOfReach = 60
 // Mark returns the status as a symbol.
 func (v promiseView) Mark() string { return marks[v.Status] }
 
+// promiseViews omits the promises that only a fault could have verified, unless the run injected one.
 func promiseViews(r *Report) (views []promiseView) {
 	for _, p := range r.Promises {
+		if p.Status == NotVerified && len(r.Faults) == 0 {
+			continue
+		}
 		view := promiseView{Name: string(p.Name), Status: p.checkStatus()}
 		if p.Status != Violated && len(strings.Join(p.OutOfReach, "; ")) > longestOutOfReach {
 			view.OutOfReach, p.OutOfReach = p.OutOfReach, []string{english.Count(len(p.OutOfReach), "item")}
@@ -78,7 +82,7 @@ func (r *Report) Scope() string {
 	return bounded.Printable(scope)
 }
 
-// WithScope returns the name of a verdict and the number of accepted findings, followed by its [Report.Scope] if it
+// WithScope returns the name of a verdict and the number of accepted findings, followed by what it covers if it
 // passes, and otherwise by what failed. For a report without promises, it omits the last part.
 func (r *Report) WithScope(verdict string) string {
 	if r.Scope() == "" {
@@ -109,6 +113,9 @@ const longestHeadline = referenceWidth - len("  NOT CERTIFIED ()")
 func (r *Report) headline() string {
 	switch r.Verdict {
 	case Certified, VerdictPassed:
+		if len(r.Faults) == 0 && len(r.Promises) > 0 {
+			return bounded.Printable("profile " + r.Profile + " injected no fault")
+		}
 		return r.Scope()
 	case Infrastructure:
 		return "the run could not be completed"
@@ -125,10 +132,8 @@ func (r *Report) headline() string {
 	switch {
 	case len(findings) == 1 && len(violated) == 0 && len(findings[0].Headline()) <= longestHeadline:
 		parts = append(parts, findings[0].Headline())
-	case len(findings) > 0 && findings[0].exposes():
-		parts = exposuresFirst(findings)
 	case len(findings) > 0:
-		parts = append(parts, fewerIDs(english.List(blockingChecks(findings)))+" failed")
+		parts = problemsOf(findings)
 	}
 	if len(violated) > 0 {
 		parts = append(parts, english.List(violated)+" violated")
@@ -138,21 +143,22 @@ func (r *Report) headline() string {
 	return bounded.Printable(string(Redact([]byte(cmp.Or(strings.Join(parts, "; "), "worse than earlier runs")))))
 }
 
-// exposes reports whether the finding has a headline that states how secrets are exposed.
-func (f finding) exposes() bool { return f.consequence == Exposure && !f.quotes }
-
-// exposuresFirst states the problems of the first findings while they expose secrets and fit, and counts the other checks.
-func exposuresFirst(findings []finding) (parts []string) {
+// problemsOf states the problems of the first findings while they fit, and counts the other checks.
+func problemsOf(findings []finding) (parts []string) {
 	const room = longestHeadline - len("; 10 other checks failed")
 	var named []string
 	for _, f := range findings {
-		if !f.exposes() || len(parts) > 0 && len(strings.Join(append(parts, f.Problem), "; ")) > room {
+		if f.quotes || len(parts) > 0 && len(strings.Join(append(parts, f.Problem), "; ")) > room {
 			break
 		}
 		parts, named = append(parts, f.Problem), union(named, f.Checks)
 	}
-	if others := len(blockingChecks(findings)) - len(named); others > 0 {
-		parts = append(parts, english.Count(others, "other check")+" failed")
+	failed := blockingChecks(findings)
+	switch {
+	case len(named) == 0:
+		return []string{fewerIDs(english.List(failed)) + " failed"}
+	case len(named) < len(failed):
+		return append(parts, english.Count(len(failed)-len(named), "other check")+" failed")
 	}
 	return parts
 }

@@ -29,6 +29,7 @@ func TestPromisesAreShownWithTheirOwnEvidence(t *testing.T) {
 		{Report{Promises: []Promise{violated}}, "✕", "violated: " + markup},
 		{Report{Promises: []Promise{violated}, Accepted: accepted}, "✕", markup + " (accepted)"},
 	} {
+		c.report.Faults = []Fault{{ID: "RES-01#1"}}
 		if got := promiseViews(&c.report)[0].Mark(); got != c.mark {
 			t.Errorf("%s: the mark is %s, want %s", c.want, got, c.mark)
 		}
@@ -87,10 +88,10 @@ func TestTheVerdictStatesItsScope(t *testing.T) {
 	smoke := runWithCustody(NotVerified)
 	smoke.Profile, smoke.Faults = "smoke", nil
 	for want, r := range map[string]*Report{
-		"4 of 4 promises verified":                                  runWithCustody(Held),
-		"3 of 4 promises verified; custody not verified":            runWithCustody(NotVerified),
-		"3 of 4 promises verified; custody violated":                runWithCustody(Violated),
-		"3 of 4 promises verified; profile smoke injected no fault": smoke,
+		"4 of 4 promises verified":                       runWithCustody(Held),
+		"3 of 4 promises verified; custody not verified": runWithCustody(NotVerified),
+		"3 of 4 promises verified; custody violated":     runWithCustody(Violated),
+		"profile smoke injected no fault":                smoke,
 	} {
 		Judge(r, nil)
 		var history bytes.Buffer
@@ -101,6 +102,7 @@ func TestTheVerdictStatesItsScope(t *testing.T) {
 		g.Expect(history.String()).To(gomega.ContainSubstring(`title="Certified (` + want + `)"`))
 		g.Expect(history.String()).To(gomega.ContainSubstring(">" + want + "<"))
 	}
+	gomega.NewWithT(t).Expect(smoke.Scope()).To(gomega.Equal("3 of 4 promises verified; profile smoke injected no fault"))
 	if got := new(Report).WithScope("certified"); got != "certified" {
 		t.Errorf("a report without promises has the verdict %q", got)
 	}

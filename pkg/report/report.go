@@ -117,6 +117,10 @@ type Report struct {
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// Drill is set only in the report of a drill.
 	Drill *Drill `json:"drill,omitempty"`
+	// FixValues and FixObjects are YAML that fixes the findings of an audit of HashiCorp's chart: its values, and
+	// additional objects. Older reports lack them.
+	FixValues  string `json:"fixValues,omitempty"`
+	FixObjects string `json:"fixObjects,omitempty"`
 
 	dir string // where it was written to or loaded from, for Summary
 }

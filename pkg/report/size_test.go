@@ -29,7 +29,7 @@ func TestHistoryShowsOnlyKnownSizes(t *testing.T) {
 	runs[1].Target.Size = &Size{Mounts: map[string]int64{"kv": 10}}
 	runs[2].Target.Size = &Size{}
 	runs[4].Target.Size = &Size{Mounts: map[string]int64{"kv": 30, "pki": 10}}
-	g.Expect(sizePlots(runs)).To(Equal([]sizePlot{{Name: "mounts", Top: "40", Dots: "M30 75.0h0M90 0.0h0"}}))
+	g.Expect(sizePlots(runs)).To(Equal([]valuePlot{{Name: "mounts", Latest: "40", Top: "40", Dots: "M30 75.0h0M90 0.0h0"}}))
 
 	storeRuns(t, dir, runs...)
 	g.Expect(WriteHistory(dir)).To(Succeed())

@@ -12,13 +12,13 @@ import (
 )
 
 // screenLines is the height of the summary. With a run's progress line and its error, the output has 50 lines.
-const screenLines = 46
+const screenLines = 48
 
 // leastDetailLines is the room for observations and fixes, even if the summary then exceeds screenLines.
 const leastDetailLines = 10
 
-// Summary writes one screen of results: the verdict, what was not tested, the risks by their [Consequence], the promises,
-// the outages, and the path of the page if r was written or loaded. It names every finding and note, and omits the
+// Summary writes one screen of results: the verdict, the risks by their [Consequence], what was not tested, the promises,
+// the outages, and the paths of the files if r was written or loaded. It names every finding and note, and omits the
 // details that do not fit. Without a terminal, it wraps at 100 columns.
 func Summary(w io.Writer, r *Report) error {
 	if r.Upgrade != nil {
@@ -89,16 +89,16 @@ func (s *summary) print(w io.Writer, paint Painter) error {
 func (s *summary) write(out *screen) {
 	out.paragraph(s.writeVerdict)
 	out.paragraph(s.findings.write)
+	out.paragraph(s.writeUntested)
 	if s.detailed() {
 		out.paragraph(s.writePromises)
-		out.paragraph(s.writeCategories)
 		out.paragraph(s.writeFaults)
 	}
 	out.paragraph(s.writeRun)
 }
 
-// detailed reports whether the summary lists every promise and category. Without faults, they add little to the verdict
-// and the findings.
+// detailed reports whether the summary lists the promises, and describes the Vault. Without faults, they add little to
+// the verdict and the findings.
 func (s *summary) detailed() bool { return s.verbose || len(s.Faults) > 0 }
 
 func (s *summary) writeVerdict(out *screen) {
@@ -108,7 +108,7 @@ func (s *summary) writeVerdict(out *screen) {
 		line = out.paint.Wrap(line, 6)
 	}
 	out.text.WriteString(strings.Replace(line, title, out.paint.Verdict(s.Verdict, title), 1) + "\n")
-	for _, reason := range slices.Concat(s.First, s.Others) {
+	for _, reason := range s.Others {
 		out.line(6, "    - %s", reason.Head)
 	}
 	for _, text := range s.qualifications() {
@@ -116,23 +116,27 @@ func (s *summary) writeVerdict(out *screen) {
 	}
 }
 
+func (s *summary) writeUntested(out *screen) {
+	items := s.explanation.Untested
+	if s.verbose {
+		items = slices.Concat(items, s.explanation.Limits, s.Samples())
+	}
+	if len(items) > 0 {
+		out.line(2, "  Not tested:")
+	}
+	for _, item := range items {
+		out.marked(marks[Skipped], "", 6, item)
+	}
+}
+
 func (s *summary) writePromises(out *screen) {
 	for _, p := range s.explanation.Promises {
-		if !s.detailed() && p.Status != Passed {
-			continue
-		}
 		out.marked(p.Mark(), statusColors[p.Status], 15, fmt.Sprintf("%-9s  %s", p.Name, p.Text))
 		if s.verbose {
 			for _, place := range p.OutOfReach {
 				out.line(17, "%15s- %s", "", place)
 			}
 		}
-	}
-}
-
-func (s *summary) writeCategories(out *screen) {
-	for _, c := range s.explanation.Categories {
-		out.line(28, "%s", strings.TrimRight(fmt.Sprintf("  %-11s %-13s %s", c.Name, c.Result, c.Counts), " "))
 	}
 }
 
@@ -146,13 +150,6 @@ func (s *summary) writeFaults(out *screen) {
 }
 
 func (s *summary) writeRun(out *screen) {
-	if !s.detailed() {
-		s.writePromises(out)
-	}
-	if s.verbose {
-		out.section("untested", s.explanation.Limits...)
-		out.section("coverage", s.Samples()...)
-	}
 	out.section("notes", s.notes...)
 	out.section("adapted", s.adapted...)
 	if vault := s.Target.vault(); vault != "" && s.detailed() {
@@ -161,17 +158,22 @@ func (s *summary) writeRun(out *screen) {
 	if s.Target.Size != nil && s.detailed() {
 		out.section("size", s.Target.Size.String())
 	}
-	took := span(s.Ended.Sub(s.Started).Seconds() * 1000)
-	out.section("checks", fmt.Sprintf("%s (profile %s, seed %d, %s)", s.tallyOf(s.Checks), s.Profile, s.Seed, took))
+	took := headingOf(s.Report).Duration
+	out.section("checks", fmt.Sprintf("%s (profile %s, seed %d, %s)", s.tallyOf(s.counted()), s.Profile, s.Seed, took))
 	if waits := waitsOf(s.Checks); waits != "" && s.detailed() {
 		out.section("waited", waits)
 	}
 	if s.verbose || s.dir == "" {
 		out.section("run", s.RunID)
 	}
-	if s.dir != "" {
-		out.section("page", shortPath(filepath.Join(s.dir, HTMLFile)))
+	if s.dir == "" {
+		return
 	}
+	fixes := textsOf(FixFiles(s.FixValues, s.FixObjects), func(f FixFile) string { return f.Name })
+	if len(fixes) > 0 {
+		out.section("helm fix", shortPath(filepath.Join(s.dir, english.List(fixes))))
+	}
+	out.section("page", shortPath(filepath.Join(s.dir, HTMLFile)))
 }
 
 // shortPath makes a path below the working directory relative.

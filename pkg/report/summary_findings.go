@@ -39,31 +39,26 @@ func fitFindings(findings []finding, lines int) findingList {
 		}
 	}
 	firstFailure := slices.IndexFunc(findings, finding.denies)
-	for i, f := range findings {
-		if i == firstFailure {
-			show(i, firstObservation, true)
-		} else if f.consequence == Exposure {
-			show(i, problemAndFix, false)
+	if len(findings) > 0 {
+		show(0, problemAndFix, true)
+	}
+	if firstFailure >= 0 {
+		show(firstFailure, firstObservation, true)
+	}
+	fill := func(d detail, selects func(finding) bool) {
+		for i, f := range findings {
+			if selects(f) {
+				show(i, d, false)
+			}
 		}
 	}
-	for i, f := range findings {
-		if f.denies() { // its fix often refers to a name that only the observation has
-			show(i, firstObservation, false)
-		} else if i == 0 {
-			show(i, problemAndFix, true)
-		}
-	}
-	for i, f := range findings {
-		if !f.denies() {
-			show(i, problemAndFix, false)
-		}
-	}
-	for i, f := range findings {
-		// The text of a warning repeats its problem and its fix.
-		if !f.Warning && f.Accepted == "" {
-			show(i, allObservations, false)
-		}
-	}
+	harms := func(f finding) bool { return compareConsequences(f.consequence, MissingSafeguard) < 0 }
+	fill(problemAndFix, func(f finding) bool { return harms(f) && f.denies() })
+	fill(problemAndFix, harms)
+	fill(firstObservation, finding.denies) // its fix often refers to a name that only the observation has
+	fill(problemAndFix, func(finding) bool { return true })
+	// The text of a warning repeats its problem and its fix.
+	fill(allObservations, func(f finding) bool { return !f.Warning && f.Accepted == "" })
 	return l
 }
 

@@ -39,17 +39,16 @@ func TestEveryOutputRanksWarningsWithFailures(t *testing.T) {
 	)
 	var ranked []string
 	for _, problem := range []string{
-		"the listener", "the root token", "the audit device", "the unseal keys", "the backup", "the disruption budget", "the namespace",
+		"the unseal keys", "the backup", "the disruption budget", "the listener", "the root token", "the audit device", "the namespace",
 	} {
 		ranked = append(ranked, problem, "Correct "+problem+".")
 	}
 	risks, _ := r.Risks()
 	inThisOrder(t, summaryOf(t, r), ranked...)
 	inThisOrder(t, verboseSummaryOf(t, r), ranked...)
-	inThisOrder(t, text(elements(parsed(t, r, nil), "section")[2]), ranked...)
+	inThisOrder(t, text(elements(parsed(t, r, nil), "section")[1]), ranked...)
 	inThisOrder(t, string(content(t, written(t, r, nil), MarkdownFile)), ranked...)
 	inThisOrder(t, fmt.Sprint(risks), ranked...)
-	inThisOrder(t, verboseSummaryOf(t, r), "operations  passed        2 passed, 2 warnings")
 }
 
 func TestEachCauseAppearsOnce(t *testing.T) {
@@ -66,7 +65,7 @@ func TestEachCauseAppearsOnce(t *testing.T) {
 		warning("OPS-23", Warning{Text: "the same text"}), warning("OPS-26", Warning{Text: "the same text"}),
 	)
 	gomega.NewWithT(t).Expect(textsOf(findingsOf(r), finding.Headline)).To(gomega.Equal([]string{
-		"ISO-13 failed: the token", "ISO-13 failed: the address", "OPS-19 and OPS-32 warning: the renewal",
+		"OPS-19 and OPS-32 warning: the renewal", "ISO-13 failed: the token", "ISO-13 failed: the address",
 		"OPS-23 and OPS-26 warning: the same text",
 	}))
 }
@@ -84,7 +83,7 @@ func TestLengthLimitDropsOnlyDetails(t *testing.T) {
 	expectToFit(t, summary, screenLines)
 	inThisOrder(t, words(summary), "Correct the backup.", "ISO-00 failed", end, "ISO-19 failed: Problem 19 For details")
 	g.Expect(strings.Count(summary, " failed: ")).To(gomega.Equal(len(checks)))
-	g.Expect(strings.Count(words(summary), end)).To(gomega.Equal(strings.Count(summary, "Observed: ")))
+	g.Expect(strings.Count(words(summary), end)).To(gomega.Equal(strings.Count(summary, "Fix: Change")))
 	g.Expect(summary).NotTo(gomega.ContainSubstring("…"))
 	g.Expect(strings.Count(verboseSummaryOf(t, r), end)).To(gomega.Equal(len(checks)))
 }
@@ -133,7 +132,7 @@ func TestAnUnseenBackupNamesTheDrill(t *testing.T) {
 	backup := warning("OPS-36", Warning{Text: "no backup was seen", NotTested: true})
 	backup.Status, backup.Inapplicable = Skipped, true
 	r := judgedRun(failing("TLS-05", Must, "tls_disable", nil), backup)
-	gomega.NewWithT(t).Expect(summaryOf(t, r)).To(gomega.ContainSubstring("Not tested: a restore from your backup. Run `vaultproof drill`."))
+	gomega.NewWithT(t).Expect(summaryOf(t, r)).To(gomega.ContainSubstring("Not tested:\n  – a restore from your backup. Run `vaultproof drill`."))
 
 	backup.Measurements = map[string]float64{"backup_sources_total": 1, "backup_storage_copies_total": 1}
 	summary := summaryOf(t, judgedRun(failing("TLS-05", Must, "tls_disable", nil), backup))
@@ -147,11 +146,11 @@ func TestWhatWasNotTestedIsOneLine(t *testing.T) {
 	denied := Check{ID: "BOOT-08", Status: Inconclusive, Denied: true, Reason: "permission denied"}
 	r := judgedRun(failing("TLS-05", Must, "tls_disable", nil), denied, inapplicableCheck(Skipped), warning("OPS-15", limit))
 	g.Expect(summaryOf(t, r)).NotTo(gomega.ContainSubstring(denied.Reason))
-	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n    Not tested: BOOT-08; parts of 1 check, which the report names.\n"))
+	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n  Not tested:\n  – BOOT-08, and parts of 1 check. The report has the reasons.\n"))
 	for i := range 20 {
 		r.Checks = append(r.Checks, warning(fmt.Sprint("ISO-", 10+i), limit))
 	}
-	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n    Not tested: BOOT-08; parts of 21 checks, which the report names.\n"))
+	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n  Not tested:\n  – BOOT-08, and parts of 21 checks. The report has the reasons.\n"))
 	g.Expect(summaryOf(t, r)).NotTo(gomega.ContainSubstring(limit.Text))
 	g.Expect(strings.Count(verboseSummaryOf(t, r), limit.Text)).To(gomega.Equal(1))
 }

@@ -36,7 +36,8 @@ func goldenSummary(t *testing.T, name string) string {
 func TestAuditOfATypicalVault(t *testing.T) {
 	g, summary := gomega.NewWithT(t), goldenSummary(t, "audit-typical")
 	expectToFit(t, summary, 50-2) // the run also prints its number of checks, and its error
-	inThisOrder(t, summary, "plain HTTP", "root token", "vault token revoke", "audit device", "backup")
+	inThisOrder(t, summary, "No backup", "Fix: Schedule", "Outage risk", "plain HTTP", "remove tls_disable", "root token", "audit device")
+	inThisOrder(t, verboseSummaryOf(t, typicalAudit(t)), "root token", "vault token revoke")
 
 	for _, path := range []string{"../../README.md", "../../suites/docs/audit.md"} {
 		page, err := os.ReadFile(path)
@@ -51,5 +52,5 @@ func TestAuditOfATypicalVault(t *testing.T) {
 }
 
 func TestAuditOfTheReferenceVault(t *testing.T) {
-	expectToFit(t, goldenSummary(t, "audit-reference"), 18-1) // five lines name what was not tested
+	expectToFit(t, goldenSummary(t, "audit-reference"), 15)
 }

@@ -81,15 +81,15 @@ func TestPageShowsFailedRequestsOnlyIfTheyWereCounted(t *testing.T) {
 	r := &Report{Faults: []Fault{{OutageMS: 900, DefaultClient: &ClientOutage{OutageMS: 800}}}}
 	g := gomega.NewWithT(t)
 	g.Expect(columnsOf(t, r)).To(gomega.HaveKeyWithValue("failed requests", "–"))
-	g.Expect(columnsOf(t, r)).To(gomega.HaveKeyWithValue("error responses", "–"))
+	g.Expect(text(parsed(t, r, nil))).NotTo(gomega.ContainSubstring("error response"))
 	r.Faults[0].FailedRequests, r.Faults[0].DefaultClient.FailedRequests = new(18), new(0)
 	r.Faults[0].Failures = &Failures{Responses: 1, Timeouts: 15, Connections: 2}
-	for name, want := range map[string]string{
-		"failed requests": "18", "error responses": "1", "prober timeouts": "15", "default client": "800 ms", "its failed requests": "0",
-	} {
+	for name, want := range map[string]string{"failed requests": "18", "default client": "800 ms"} {
 		g.Expect(columnsOf(t, r)).To(gomega.HaveKeyWithValue(name, want))
 	}
-	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("1 error response, 15 prober timeouts, 2 failed connections"))
+	for _, output := range []string{summaryOf(t, r), text(parsed(t, r, nil))} {
+		g.Expect(output).To(gomega.ContainSubstring("1 error response, 15 prober timeouts, 2 failed connections"))
+	}
 }
 
 // columnsOf returns the cells of the page's last fault by their labels.
@@ -109,7 +109,7 @@ func TestCauseAndAdviceAreNeverCutOff(t *testing.T) {
 		if summary := summaryOf(t, r); !strings.Contains(words(summary), end) {
 			t.Errorf("%s: the terminal cuts the reason off:\n%s", status, summary)
 		}
-		if collapsed(t, parsed(t, r, nil), "li", end) {
+		if collapsed(t, parsed(t, r, nil), map[Status]string{Inconclusive: "li", Failed: "summary"}[status], end) {
 			t.Errorf("%s: the page collapses the reason", status)
 		}
 	}

@@ -16,6 +16,13 @@ type tally struct {
 	Blocked int
 }
 
+// counted returns the checks that the run announced, and any other that went wrong.
+func (r *Report) counted() []Check {
+	return without(r.Checks, func(c Check) bool {
+		return len(r.Chosen) > 0 && !slices.Contains(r.Chosen, c.ID) && (c.Status == Skipped || c.Status == Passed)
+	})
+}
+
 func (r *Report) tallyOf(checks []Check) tally {
 	var t tally
 	for _, c := range checks {

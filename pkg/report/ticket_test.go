@@ -53,7 +53,7 @@ func TestAGeneratedEntryAcceptsNothing(t *testing.T) {
 func TestWhatWasNotTestedIsNeverNotApplicable(t *testing.T) {
 	g, r := NewWithT(t), typicalAudit(t)
 	g.Expect(string(content(t, written(t, r, nil), MarkdownFile))).To(
-		ContainSubstring("Not tested: whether Vault's memory is not swapped or dumped to disk (ISO-08)"))
+		ContainSubstring("Whether Vault's memory is not swapped or dumped to disk (ISO-08)"))
 	g.Expect(text(parsed(t, r, nil))).To(MatchRegexp(`not tested\s*ISO-08`))
 	g.Expect(failoverRun().tallyOf(failoverRun().Checks).Untested).To(Equal(1))
 }

@@ -11,29 +11,18 @@ import (
 // tile is one number of the run, in large type.
 type tile struct{ Name, Value, Note, Tone string }
 
-func tilesOf(r *Report, t tally, c *chart) []tile {
-	tiles := []tile{{Name: "Checks passed", Value: fmt.Sprintf("%d of %d", t.Passed, t.All), Note: t.others()}}
-	switch {
-	case t.All == 0:
-		tiles[0].Value, tiles[0].Tone = "none", "bad"
-	case t.Failed+t.Blocked > 0:
-		tiles[0].Tone = "bad"
-	case t.Passed > 0 && t.Passed == t.All-t.Inapplicable:
-		tiles[0].Tone = "good"
+// tilesOf returns the figures of a run with faults.
+func tilesOf(r *Report, c *chart) []tile {
+	lost, unwitnessed := 0, len(missingWitnesses(r))
+	for _, f := range r.Faults {
+		lost += f.AckedWritesLost
 	}
-	if len(r.Faults) > 0 {
-		lost, unwitnessed := 0, len(missingWitnesses(r))
-		for _, f := range r.Faults {
-			lost += f.AckedWritesLost
-		}
-		writes := tile{Name: "Acknowledged writes lost", Value: "not verified"}
-		if lost > 0 || r.writesVerified() {
-			writes = tile{writes.Name, fmt.Sprint(lost), "over " + english.Count(len(r.Faults), "fault"), toneOf(lost == 0)}
-		}
-		tiles = append(tiles, outageTile(r.Faults), writes)
-		tiles = append(tiles, tile{"Faults confirmed", fmt.Sprintf("%d of %d", len(r.Faults)-unwitnessed, len(r.Faults)),
-			"by an independent witness", toneOf(unwitnessed == 0)})
+	writes := tile{Name: "Acknowledged writes lost", Value: "not verified"}
+	if lost > 0 || r.writesVerified() {
+		writes = tile{writes.Name, fmt.Sprint(lost), "over " + english.Count(len(r.Faults), "fault"), toneOf(lost == 0)}
 	}
+	confirmed := fmt.Sprintf("%d of %d", len(r.Faults)-unwitnessed, len(r.Faults))
+	tiles := []tile{outageTile(r.Faults), writes, {"Faults confirmed", confirmed, "by an independent witness", toneOf(unwitnessed == 0)}}
 	if c != nil && c.Ops != nil {
 		tiles = append(tiles, tile{"Successful requests", percent(c.Ops.Total-c.Ops.Failed, c.Ops.Total),
 			fmt.Sprintf("%s of %s failed, including during faults", group(c.Ops.Failed), group(c.Ops.Total)), ""})
@@ -58,9 +47,9 @@ func outageTile(faults []Fault) tile {
 		}
 	}
 	if budgets == 0 {
-		return tile{"Longest outage", worst.outage().text(), worst.ID + ", no budget", ""}
+		return tile{"Longest outage", worst.outage().text(), worst.Kind + ", no budget", ""}
 	}
-	note := fmt.Sprintf("p95 per fault type; longest %s, %s", worst.outage().text(), worst.ID)
+	note := fmt.Sprintf("p95 per fault type; longest %s, %s", worst.outage().text(), worst.Kind)
 	switch {
 	case worst.BudgetMS == 0:
 		note += ", which has no budget"

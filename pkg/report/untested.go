@@ -23,18 +23,18 @@ const backupCheck = "OPS-36"
 // tested. It returns "" for any other check.
 func FaultName(check string) string { return faultNames[check] }
 
-// NotTested returns a line for each group of untested faults, with their names and the step that adds them. If there
-// is no group and no fault is injected, it returns one line for all faults.
+// NotTested returns an item for each group of untested faults, with their names and the step that adds them. If there
+// is no group and no fault is injected, it returns one item for all faults.
 func NotTested(groups []LeftOut, injects bool) []string {
 	if len(groups) == 0 && !injects {
-		return []string{"Not tested: failover. Run `vaultproof failover` on a staging Vault."}
+		return []string{"failover. Run `vaultproof failover` on a staging Vault."}
 	}
 	return textsOf(groups, func(group LeftOut) string {
 		var names []string
 		for _, id := range slices.SortedFunc(slices.Values(group.Checks), compareChecks) {
 			names = union(names, []string{cmp.Or(FaultName(id), id)})
 		}
-		return "Not tested: " + strings.Join(names, ", ") + ". " + sentence(Capitalized(group.Reason))
+		return strings.Join(names, ", ") + ". " + sentence(Capitalized(group.Reason))
 	})
 }
 
@@ -56,28 +56,30 @@ func untestedOf(r *Report) (lines []string) {
 	if len(groups) > 0 || len(r.Promises) > 0 && r.Broken == "" {
 		lines = NotTested(groups, len(r.Faults) > 0)
 	}
-	var entirely, partly, parts []string
+	var entirely []string
+	partly := 0
 	for _, c := range inOrder(r.judged().Checks) {
 		switch {
 		case includes(groups, c.ID):
 		case c.ID == backupCheck && r.leftUntested(c):
-			lines = append(lines, "Not tested: a restore from your backup. "+restoreTest(c))
+			lines = append(lines, "a restore from your backup. "+restoreTest(c))
 		case c.Status != Passed && c.Status != Failed:
 			if c.applicable() || r.leftUntested(c) {
-				entirely = append(entirely, c.subject())
+				entirely = append(entirely, c.ID)
 			}
 		case c.limited():
-			partly = append(partly, c.ID)
+			partly++
 		}
 	}
+	var parts []string
 	if len(entirely) > 0 {
-		parts = append(parts, english.JoinFirst(entirely, "; ", mostNamed))
+		parts = append(parts, english.ListFirst(entirely, mostNamed))
 	}
-	if len(partly) > 0 {
-		parts = append(parts, "parts of "+english.Count(len(partly), "check")+", which the report names")
+	if partly > 0 {
+		parts = append(parts, "parts of "+english.Count(partly, "check"))
 	}
 	if len(parts) > 0 {
-		lines = append(lines, "Not tested: "+strings.Join(parts, "; ")+".")
+		lines = append(lines, strings.Join(parts, ", and ")+". The report has the reasons.")
 	}
 	return lines
 }

@@ -77,7 +77,7 @@ func WriteUpgrade(artifacts string, r *Report, rollback string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("creating the report directory: %w", err)
 	}
-	defer refreshHistory(artifacts)
+	defer RefreshHistory(artifacts)
 	var scriptErr error
 	if rollback != "" {
 		scriptErr = writeFile(filepath.Join(dir, RollbackFile), func(b *bytes.Buffer) error {

@@ -144,6 +144,7 @@ func (r *Report) upgradeTitle() string {
 // upgradeFindings groups the failed checks by their effect on the verdict. A check can be in two groups, because each
 // of its causes is accepted separately.
 func (r *Report) upgradeFindings() (breaks, accepted, warnings []upgradeFinding) {
+	names := faultNamesIn(r.Faults)
 	for _, c := range inOrder(r.Checks) {
 		warnings = append(warnings, warningsOf(c)...)
 		if c.Status != Failed || c.blocked() && r.has(c.BlockedBy, Failed) {
@@ -156,6 +157,7 @@ func (r *Report) upgradeFindings() (breaks, accepted, warnings []upgradeFinding)
 			if len(f.Observed) == 0 {
 				f.Observed = []string{reasonOf(c)}
 			}
+			f.Observed = textsOf(f.Observed, names.Replace)
 			group := &warnings
 			if blocks(r, c) {
 				group = &breaks
@@ -282,11 +284,10 @@ func (r *Report) upgradeTiles() []tile {
 		outage.Value, outage.Note = span(*u.OutageMS), "budget "+span(u.BudgetMS)
 	}
 	var tiles []tile
-	onKind := u.Failover != nil && len(r.Faults) > 0
-	if u.OutageMS != nil || u.Text.Subject == "" && !onKind { // a step with its own subject may not measure one
+	if u.OutageMS != nil || u.Performed && u.Text.Subject == "" { // a step with its own subject may not measure one
 		tiles = append(tiles, outage)
 	}
-	if onKind {
+	if u.Failover != nil && len(r.Faults) > 0 {
 		tiles = append(tiles, r.failoverTile())
 	}
 	if u.Writes > 0 {

@@ -24,8 +24,8 @@ const (
 	HTMLFile  = "report.html"
 )
 
-// Write creates dir and writes report.json, junit.xml, report.html and report.md into it. Each file is written
-// atomically, and is attempted even if another fails. Write does not change the results in r; call Judge first.
+// Write creates dir and writes report.json, junit.xml, report.html, report.md and any [FixFiles] into it. Each file is
+// written atomically, and is attempted even if another fails. Write does not change the results in r; call Judge first.
 func Write(dir string, r *Report, events []timeline.Event) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("creating the report directory: %w", err)
@@ -41,6 +41,9 @@ func Write(dir string, r *Report, events []timeline.Event) error {
 		{JUnitFile, func(b *bytes.Buffer) error { return writeJUnit(b, clean) }},
 		{HTMLFile, func(b *bytes.Buffer) error { return writeHTML(b, clean, events) }},
 		{MarkdownFile, func(b *bytes.Buffer) error { return writeMarkdown(b, clean) }},
+	}
+	for _, fix := range FixFiles(r.FixValues, r.FixObjects) {
+		files = append(files, file{fix.Name, func(b *bytes.Buffer) error { _, err := b.WriteString(fix.Text); return err }})
 	}
 	var failed []error
 	for _, f := range files {

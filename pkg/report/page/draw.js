@@ -212,7 +212,7 @@ function drawFlags(g) {
   seen.forEach(({ fault, a }, i) => {
     const room = (i + 1 < seen.length ? seen[i + 1].a : plan.w) - a - 12;
     g.font = "600 11.5px " + fontStack;
-    const full = fault.id + " " + fault.kind, text = [full, fault.id].find(s => g.measureText(s).width <= room);
+    const text = [fault.kind + " " + fault.id, fault.kind, fault.id].find(s => g.measureText(s).width <= room);
     if (!text) return;
     const x = Math.min(a, plan.w - g.measureText(text).width - 10);
     g.fillStyle = ink.fault;

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	_ "embed"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +29,9 @@ var valuesTemplate = sync.OnceValue(func() *template.Template {
 
 // lineWidth is the length above which a collection gets a line for each item.
 const lineWidth = 101
+
+// errDiffers replaces the errors of the template and of its YAML, which may quote a credential.
+var errDiffers = errors.New("the workload differs too much from that of HashiCorp's chart")
 
 // Finding is a finding that is not accepted. The Cause of a warning is empty.
 type Finding struct{ Check, Cause string }
@@ -95,13 +99,13 @@ func (c *Chart) Fix(checks []string, redact bool) (values, objects string, _ err
 		"Workload": c.objects[c.target.Workload()], "Objects": c.objects, "Clients": c.neighbors,
 		"AutoJoin": strings.Contains(hcl, "provider=k8s"), "Redact": redact,
 	}); err != nil {
-		return "", "", err
+		return "", "", errDiffers
 	}
 	var documents []string
 	for document := range strings.SplitSeq(text.String(), "\n---\n") {
 		var root yaml.Node
 		if err := yaml.Unmarshal([]byte(document), &root); err != nil {
-			return "", "", err
+			return "", "", errDiffers
 		}
 		tidy(root.Content[0], lineWidth)
 		documents = append(documents, strings.TrimPrefix(encoded(&root), "{}\n"))

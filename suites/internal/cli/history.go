@@ -23,8 +23,9 @@ A job is overdue, and its Vault is not green, after 1.5 times its longest recent
 after a first run. This follows your browser's clock. Runs share a row if they have the same --cluster-name and
 namespace, unless their nodes show that the clusters differ.
 
-Below the rows, each profile has its latest 365 runs. A check flaps if it changes three or more times in 14 runs. V
-and K mark a new version of Vault or Kubernetes.
+Below the rows, the drills, the gates and each profile link their latest 365 runs, and plot their outages, or their
+recovery time and backup age. A check flaps if it changes three or more times in 14 runs. V and K mark a new version
+of Vault or Kubernetes.
 
 Exit codes: 0 the page was built, 2 DIR has no reports, 3 the page could not be written.`,
 		Example: "  vaultproof history reports",

@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
+	"github.com/vaultproof/vaultproof/suites/internal/chartfix"
 	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
@@ -47,7 +48,7 @@ func TestAuditReportsWhatLintReports(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				text := edited(t, d.edits...)
 				linted := run(t, text, Options{})
-				inLint, inAudit := lintSeverities(linted), auditSeverities(required, auditOf(t, text, linted.Checks))
+				inLint, inAudit := lintSeverities(linted), auditSeverities(required, auditOf(t, liveVault(t, text), linted.Checks))
 				NewWithT(t).Expect(inLint).To(HaveKey(HaveField("Check", d.check)))
 				for _, all := range []severities{inLint, inAudit} {
 					for key := range all {
@@ -73,6 +74,29 @@ func TestAuditReportsWhatLintReports(t *testing.T) {
 			t.Errorf("no defect shows the difference %+v", d)
 		}
 	}
+}
+
+func TestAuditSuggestsTheValuesOfLint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewWithT(t)
+		text := asChart(t, withoutTLS(), withSidecar("a", "args: [hunter2], "), []string{"AlwaysAllow", "IfHealthyBudget"})
+		linted, vault := run(t, text, Options{}), liveVault(t, text)
+		audit := &report.Report{Checks: auditOf(t, vault, linted.Checks)}
+		values, objects, err := chartfix.ForAudit(t.Context(), vault, audit)
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(values).To(MatchRegexp(`(?s)tlsDisable: false.*args: <UNCHANGED>`))
+		g.Expect(values).To(Equal(linted.FixValues))
+		g.Expect(objects).To(And(ContainSubstring("AlwaysAllow"), Equal(linted.FixObjects)))
+
+		audit.Accepted = []report.Acceptance{{Check: "ISO-09", Cause: "pdb-keeps-unhealthy-pods", Until: "2999-01-01"}}
+		_, objects, err = chartfix.ForAudit(t.Context(), vault, audit)
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(objects).To(And(ContainSubstring("Certificate"), Not(ContainSubstring("AlwaysAllow"))), "an accepted finding")
+
+		values, objects, err = chartfix.ForAudit(t.Context(), liveVault(t, edited(t, withoutTLS()...)), audit)
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(values+objects).To(BeEmpty(), "a Vault that is not from the chart")
+	})
 }
 
 // causeKey identifies a finding as an acceptance does.
@@ -109,8 +133,8 @@ func auditSeverities(required []string, results []report.Check) severities {
 	return all
 }
 
-// auditOf evaluates, as an audit does, the checks that lint evaluates. No pod responds.
-func auditOf(t *testing.T, text string, checks []Check) (results []report.Check) {
+// liveVault serves manifests as a cluster would. No pod responds.
+func liveVault(t *testing.T, text string) *target.Target {
 	g := NewWithT(t)
 	s, err := find(t.Context(), parse(t, text+"---\n"+apiService), target.File{})
 	g.Expect(err).NotTo(HaveOccurred())
@@ -124,6 +148,12 @@ func auditOf(t *testing.T, text string, checks []Check) (results []report.Check)
 	vault, err := target.FindInManifests(t.Context(), config, target.File{Namespace: "vault", StatefulSet: "vault"},
 		func(t *target.Target) (target.Declared, error) { return s.start.Declared(t.Port()), nil })
 	g.Expect(err).NotTo(HaveOccurred())
+	return vault
+}
+
+// auditOf evaluates, as an audit does, the checks that lint evaluates.
+func auditOf(t *testing.T, vault *target.Target, checks []Check) (results []report.Check) {
+	g := NewWithT(t)
 	audit, err := runner.NewEvaluator(t.Context(), vault, conformance.Options{Profile: "audit"}, runner.Clients{})
 	g.Expect(err).NotTo(HaveOccurred())
 	for _, c := range checks {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/chartfix"
 )
@@ -126,13 +127,10 @@ func (b *builder) isAboutClient(f Finding) bool {
 	return found && (f.Check == "ACT-03" || f.Check == "ISO-05") && o.File != b.vault.File && !slices.Contains(attachedKinds, o.GetKind())
 }
 
-// chartFix returns the fix as two files, each after a comment with its name.
+// chartFix returns the fix as two files.
 func (r *Result) chartFix() (text string) {
-	if r.FixValues != "" {
-		text = "\n# fix-values.yaml: add to the values of HashiCorp's chart. For a running Vault, first do what the comments say.\n" + r.FixValues
-	}
-	if r.FixObjects != "" {
-		text += "\n# fix-objects.yaml: the chart cannot create these. Apply them before the values, and pass them to lint.\n" + r.FixObjects
+	for _, file := range report.FixFiles(r.FixValues, r.FixObjects) {
+		text += "\n" + file.Text
 	}
 	return text
 }

@@ -121,8 +121,8 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 	b.OnlyIntroduced = opts.OnlyIntroduced && base != nil
 	b.finish()
 	b.pointToValues(set)
-	if b.addChartFix(ctx, set, opts.Target) != nil { // the error may quote the input
-		b.Notes = append(b.Notes, "No values are suggested, because the workload differs too much from that of HashiCorp's chart")
+	if err := b.addChartFix(ctx, set, opts.Target); err != nil {
+		b.Notes = append(b.Notes, "No values are suggested, because "+err.Error())
 	}
 	return b.Result, nil
 }

@@ -55,9 +55,7 @@ func (a *archive) save(ctx context.Context, r *report.Report, dir string, events
 			_ = save() // the saved files must show the revoked verdict; the cause is already in errs
 		}
 	}
-	if err := report.WriteHistory(artifacts); err != nil { // the page has no result that the reports lack
-		slog.Warn("cannot write the history page", "reason", err.Error())
-	}
+	report.RefreshHistory(artifacts)
 	return errors.Join(errs...)
 }
 

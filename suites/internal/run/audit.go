@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/chartfix"
 )
 
 // auditProfile only reads. The target's clients enforce that: see target.Options.RefuseWrites.
@@ -65,14 +67,36 @@ func (in *inspector) inspectForAudit(ctx context.Context) error {
 
 // auditRemainingChecks runs the static parts of the checks that an audit cannot run, because they create or restart pods.
 func (ck *checker) auditRemainingChecks() {
-	if !ck.plan.audit || ck.parallel == nil || ck.plan.partial() || ck.results.interrupted != "" {
+	if ck.parallel == nil || ck.results.interrupted != "" {
 		return
 	}
-	for _, c := range registry.Checks {
+	for _, c := range ck.plan.staticOnly() {
+		ck.results.store(ck.auditStaticPart(ck.runContext(), c))
+	}
+}
+
+// staticOnly returns the checks of which the run evaluates only the static part.
+func (pl *planner) staticOnly() []registered {
+	if !pl.audit || pl.partial() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(registry.Checks), func(c registered) bool {
 		_, declared := registry.Statics[c.Check.ID]
-		if declared && !ck.plan.selects(c.Check.ID) && !ck.plan.excludes(c.Check) {
-			ck.results.store(ck.auditStaticPart(ck.runContext(), c))
-		}
+		return !declared || pl.selects(c.Check.ID) || pl.excludes(c.Check)
+	})
+}
+
+// addChartFix adds the Helm values that fix the findings of a complete audit.
+func (rn *runner) addChartFix(ctx context.Context, r *report.Report) {
+	if !rn.plan.audit || rn.vault.target == nil || rn.results.incomplete() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
+	defer cancel()
+	var err error
+	r.FixValues, r.FixObjects, err = chartfix.ForAudit(ctx, rn.vault.target, r)
+	if err != nil {
+		slog.Warn("cannot suggest values for HashiCorp's chart", "reason", rn.results.secrets.redact(err.Error()))
 	}
 }
 

@@ -227,13 +227,17 @@ func (p Plan) Print(w io.Writer) error {
 	if p.hasFaults() {
 		fmt.Fprintln(out, backoffNote)
 	}
-	if len(p.Lasting) > 0 {
-		fmt.Fprintln(out, "\nLasting effects:")
+	list := func(title string, items []string) {
+		if len(items) > 0 {
+			fmt.Fprintf(out, "\n%s:\n", title)
+		}
+		for _, item := range items {
+			bounded.Fprintf(out, "  - %s\n", item)
+		}
 	}
-	for _, effect := range p.Lasting {
-		bounded.Fprintf(out, "  - %s\n", effect)
-	}
-	notes := report.NotTested(p.Untested, p.hasFaults())
+	list("Lasting effects", p.Lasting)
+	list("Not tested", report.NotTested(p.Untested, p.hasFaults()))
+	var notes []string
 	for _, l := range p.LeftOut {
 		notes = append(notes, fmt.Sprintf("Left out: %s (%s).", strings.Join(l.Checks, ", "), l.Reason))
 	}

@@ -54,8 +54,8 @@ type progress struct {
 type progressOptions struct {
 	verbose bool // every check gets a line
 	target  report.Target
-	// selected is the total that the summary states.
-	selected int
+	// staticOnly counts the checks that an audit evaluates after all others. The summary includes them.
+	staticOnly int
 }
 
 // watch starts reporting the progress of the checks.
@@ -69,14 +69,12 @@ func watch(out io.Writer, checks []registered, takes map[string]time.Duration, o
 	if t := opts.target; t.Namespace != "" {
 		where = bounded.Printable(fmt.Sprintf(" (namespace %s, cluster %s)", t.Namespace, t.Cluster))
 	}
-	count := english.Count(len(checks), "check")
-	if opts.selected > len(checks) {
-		count = fmt.Sprintf("%d of %d checks", len(checks), opts.selected)
-	}
-	p.printLine("%s, about %s%s", count, minutes(p.remaining(time.Now())), where)
+	p.printLine("%s, about %s%s", english.Count(p.total(), "check"), minutes(p.remaining(time.Now())), where)
 	p.stopRefresh = every(time.Second, p.refresh)
 	return p
 }
+
+func (p *progress) total() int { return len(p.ended) + len(p.left) + p.staticOnly }
 
 // every calls do at an interval. stop waits for a call in progress.
 func every(interval time.Duration, do func()) (stop func()) {
@@ -253,7 +251,7 @@ func (p *progress) state(now time.Time) string {
 		ids = append(ids[:maxShown], fmt.Sprintf("%d more", len(ids)-maxShown))
 	}
 	text := fmt.Sprintf("  … %s   %d of %d, about %s left",
-		strings.Join(ids, ", "), len(p.ended), len(p.ended)+len(p.left), minutes(p.remaining(now)))
+		strings.Join(ids, ", "), len(p.ended), p.total(), minutes(p.remaining(now)))
 	for _, id := range ids {
 		if step := p.describeStep(id, now, longStep); step != "" {
 			return text + step

@@ -43,13 +43,22 @@ func TestProgressOutput(t *testing.T) {
   … RES-01   2 of 3, about 2 min left
   … RES-01   2 of 3, about 2 min left
   … RES-01   2 of 3, about 60 s left
-  → RES-01#1           deleted pod vault-0; vault-1 took over; clients waited 900 ms
+  → pod-delete         deleted pod vault-0; vault-1 took over; clients waited 900 ms
   ✕ RES-01        4 s  failed: the outage is too long. Set performance_multiplier
 `
 		if out.String() != want {
 			t.Errorf("the output is\n%s, want\n%s", out.String(), want)
 		}
 	})
+}
+
+func TestAnAuditAnnouncesTheChecksThatItsSummaryCounts(t *testing.T) {
+	var out bytes.Buffer
+	p := watch(&out, []registered{checkOf("ACT-01", conformance.ReadOnly, nil)}, nil, progressOptions{staticOnly: 8})
+	defer p.stop()
+	if got := out.String() + p.state(time.Now()); !strings.HasPrefix(got, "9 checks, ") || !strings.Contains(got, "0 of 9,") {
+		t.Errorf("got %q, want a total of 9", got)
+	}
 }
 
 func TestOnlyVerboseProgressListsPassedChecks(t *testing.T) {

@@ -38,6 +38,7 @@ func (rn *runner) finish(ctx context.Context) (report.Verdict, error) {
 
 	r := rn.judge()
 	rn.addAlerts(ctx, r.Faults)
+	rn.addChartFix(ctx, r)
 	revokeIfUnsaved(r, unsaved)
 
 	unsaved = errors.Join(unsaved, rn.archive.save(ctx, r, rn.recorder.dir, rn.recorder.log.Events()))

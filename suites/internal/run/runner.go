@@ -157,7 +157,7 @@ func (rn *runner) prepareCheck(ctx context.Context, c registered, r *conformance
 // schedule prepares the concurrent checks and the progress output.
 func (rn *runner) schedule(checks []registered) {
 	rn.checker.parallel = newParallelRunner(context.Background(), checks, rn.runParallel)
-	shown := progressOptions{verbose: rn.plan.verbose(), target: rn.vault.about, selected: len(rn.plan.selection())}
+	shown := progressOptions{verbose: rn.plan.verbose(), target: rn.vault.about, staticOnly: len(rn.plan.staticOnly())}
 	rn.checker.progress = watch(rn.plan.opts.Out, checks, rn.plan.forecast(checks), shown)
 }
 

@@ -38,7 +38,7 @@ func TestEveryOutputNamesTheUntestedFaults(t *testing.T) {
 	g.Expect(err).NotTo(HaveOccurred())
 
 	outputs := map[string]string{"the plan": plan.String()}
-	outputs["the verdict"], _, _ = strings.Cut(summary.String(), "\n\n")
+	outputs["the summary"] = summary.String()
 	for _, name := range []string{report.HTMLFile, report.MarkdownFile} {
 		content, err := os.ReadFile(filepath.Join(s.recorder.dir, name))
 		g.Expect(err).NotTo(HaveOccurred())
@@ -46,16 +46,17 @@ func TestEveryOutputNamesTheUntestedFaults(t *testing.T) {
 	}
 	for where, output := range outputs {
 		output = strings.Join(strings.Fields(output), " ")
+		g.Expect(strings.Count(output, "Not tested:")+strings.Count(output, "# Not tested")+strings.Count(output, ">Not tested<")).To(Equal(1), where)
 		for _, want := range []string{
-			"Not tested: node drains. Run `vaultproof failover`.",
-			"Not tested: node loss. Run `vaultproof failover --manifests FILE`",
-			"Not tested: partitions, zone loss. Install Chaos Mesh, and apply the roles that `vaultproof setup failover --chaos-mesh`",
-			"Not tested: a degraded active pod. Run `vaultproof failover --run-checks RES-17`.",
+			"node drains. Run `vaultproof failover`.",
+			"node loss. Run `vaultproof failover --manifests FILE`",
+			"partitions, zone loss. Install Chaos Mesh, and apply the roles that `vaultproof setup failover --chaos-mesh`",
+			"a degraded active pod. Run `vaultproof failover --run-checks RES-17`.",
 		} {
 			g.Expect(output).To(ContainSubstring(want), where)
 		}
 		g.Expect(output).NotTo(ContainSubstring("pod deletion"), where)
-		g.Expect(strings.Contains(output, "Not tested: a crash of all pods.")).To(Equal(where != "the plan"), where)
+		g.Expect(strings.Contains(output, "a crash of all pods.")).To(Equal(where != "the plan"), where)
 	}
 }
 

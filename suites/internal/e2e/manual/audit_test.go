@@ -3,6 +3,7 @@
 package manual
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -24,7 +25,7 @@ func audit(t *testing.T, term *terminal, _ *reference.Vault) {
 	NewWithT(t).Expect(term.report("latest").Verdict).To(Equal(report.Certified))
 	// The reference Vault leaves its snapshots on a PVC.
 	NewWithT(t).Expect(unwrap(output)).To(And(ContainSubstring("never leave the cluster"), ContainSubstring("Run `vaultproof drill`")))
-	expectToFit(t, output, 26) // five lines name what was not tested
+	expectToFit(t, output, 26)
 }
 
 // TestAuditOfATypicalVault uses the chart's defaults, a transit seal and the initial root token. Its report is the source
@@ -42,11 +43,18 @@ func TestAuditOfATypicalVault(t *testing.T) {
 	harness.Must(t, vault.Deploy(t.Context()))
 	token := testutil.WriteFile(t, filepath.Join(t.TempDir(), "token"), vault.Token)
 
-	run := harness.Certify(t, harness.Reports(t, t.Name()), "--profile", "audit", "-n", vault.Namespace(), "--token-file", token).Run()
+	artifacts := harness.Reports(t, t.Name())
+	run := harness.Certify(t, artifacts, "--profile", "audit", "-n", vault.Namespace(), "--token-file", token).Run()
 	expectToFit(t, run.Output(), 54)
 	for _, risk := range []string{"audit device", "backup", "root token"} {
 		NewWithT(t).Expect(unwrap(run.Output())).To(ContainSubstring(risk))
 	}
+	g := NewWithT(t)
+	r, err := report.Load(filepath.Join(artifacts, "latest"))
+	harness.Must(t, err)
+	g.Expect(r.FixValues).To(ContainSubstring("tlsDisable: false"))
+	g.Expect(run.Output()).To(ContainSubstring(report.FixValuesFile))
+	g.Expect(run.Output()).To(ContainSubstring(fmt.Sprint(len(r.Checks), " checks, about")))
 }
 
 // progressLines matches the status that a run prints only on a slow machine, with its continuations.
@@ -58,7 +66,7 @@ func expectToFit(t *testing.T, output string, height int) {
 	g, lines := NewWithT(t), 0
 	for line := range strings.Lines(progressLines.ReplaceAllString(output, "")) {
 		lines++
-		if !strings.Contains(line, report.HTMLFile) { // the test's directory has a long path
+		if !strings.Contains(line, report.HTMLFile) && !strings.Contains(line, "/fix-") { // the test's directory has a long path
 			g.Expect(utf8.RuneCountInString(strings.TrimSuffix(line, "\n"))).To(BeNumerically("<=", 100), line)
 		}
 	}

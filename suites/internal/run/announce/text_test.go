@@ -73,19 +73,19 @@ func TestRisksAreRankedWithTheirFixes(t *testing.T) {
 	report.Judge(r, nil)
 	m := message(r, nil, "page")
 	g.Expect(m.Text).To(HaveSuffix(`
-Secrets at risk:
-• TLS-05 failed: Plain HTTP: tls_disable
-    Fix: Enable TLS.
 Data at risk:
 • OPS-36 warning: No backup was found
     Fix: Schedule one.
+Secrets at risk:
+• TLS-05 failed: Plain HTTP: tls_disable
+    Fix: Enable TLS.
 Hardening:
 • ISO-01 failed: Shared nodes: no taint
     Fix: ` + fix + `
 Report: page`))
 	g.Expect(m.Failed).To(HaveExactElements(HaveField("ID", "TLS-05"), HaveField("ID", "ISO-01")))
 	g.Expect(m.Risks).To(HaveExactElements(
-		HaveField("Consequence", report.Exposure), HaveField("Consequence", report.DataLoss), HaveField("Consequence", report.MissingSafeguard)))
+		HaveField("Consequence", report.DataLoss), HaveField("Consequence", report.Exposure), HaveField("Consequence", report.MissingSafeguard)))
 	g.Expect(m.Reasons).To(Equal(r.Reasons))
 }
 
@@ -121,6 +121,7 @@ func TestTheVerdictStatesItsScope(t *testing.T) {
 	g := NewWithT(t)
 	r := night("run", "2.0.4", report.Passed)
 	r.Promises = []report.Promise{{Name: report.Routing, Status: report.NotVerified}, {Name: report.Custody, Status: report.Held}}
+	r.Faults = []report.Fault{{ID: "RES-01#1", Witness: "gone"}}
 	m := message(r, nil, "page")
 	g.Expect(m.Scope).To(HavePrefix("1 of 2 promises verified; "))
 	g.Expect(m.Text).To(HavePrefix("CERTIFIED (" + m.Scope + "): Vault in"))

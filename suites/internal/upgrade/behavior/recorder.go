@@ -81,6 +81,9 @@ func (r *recorder) cover(noun string, sampled, found int) {
 	r.coverage[noun] = coverage{c.sampled + sampled, c.found + found}
 }
 
+// Unsampled is the [Omission] of the objects that are not in a sample.
+const Unsampled = "probes for all objects"
+
 func (r *recorder) omissions() []Omission {
 	all := r.omitted
 	for _, g := range r.failed {
@@ -96,7 +99,7 @@ func (r *recorder) omissions() []Omission {
 		}
 	}
 	if len(samples) > 0 {
-		all = append(all, Omission{What: "probes for all objects", Why: "the sample has " + english.List(samples)})
+		all = append(all, Omission{What: Unsampled, Why: "the sample has " + english.List(samples)})
 	}
 	return all
 }

@@ -84,8 +84,16 @@ func (b *Backup) ageChecks() []report.Check {
 
 func (r *Result) drillFigures() *report.Drill {
 	var contents []string
+	mounts := 0
+	if r.Coverage != nil { // it omits the built-in mounts, and the answer states its total
+		mounts = r.Coverage.Mounts.Compared + len(r.Coverage.Mounts.NotCompared)
+	}
+	if mounts > 0 {
+		contents = append(contents, countOf(mounts, "mounts"))
+	}
 	for _, p := range order {
 		switch n := r.Compared[string(p)]; {
+		case mounts > 0 && (p == partEngines || p == partLogins):
 		case n > 0 && p == partVersions:
 			contents = append(contents, "a sample of "+countOf(n, p.label()))
 		case n > 0:

@@ -145,6 +145,20 @@ func TestAnOutdatedBackupFailsTheDrill(t *testing.T) {
 	}
 }
 
+func TestADrillShowsOneCountOfEachKind(t *testing.T) {
+	g, r := NewWithT(t), newResult("1.21.4", Options{Archive: &Archive{name: "a.snap"}})
+	r.SnapshotBytes, r.Compared = 1000, map[string]int{string(partEngines): 7, string(partLogins): 2, string(partTokens): 7}
+	r.addRequests(&behavior.Result{
+		Compared: map[behavior.Area]int{behavior.KV: 20, behavior.PathForms: 3},
+		Omitted:  []behavior.Omission{{What: behavior.Unsampled, Why: "the sample has 6 of 8 tokens"}},
+		Coverage: report.UpgradeCoverage{Mounts: report.ComparedObjects{Compared: 4, NotCompared: []string{"ldap/"}}},
+	}, true, &r.Back)
+	var printed strings.Builder
+	must(t, report.VerboseSummary(&printed, r.finish().Summary()))
+	g.Expect(printed.String()).To(MatchRegexp(`(?s)4 of 5 mounts used.*Contents: 5 mounts, 7 tokens\..*20 kv requests\..*probes a sample`))
+	g.Expect(printed.String()).NotTo(MatchRegexp(`8 tokens|unusual paths|cluster-wide|etwork isolation`))
+}
+
 func TestADrillWithoutARootTokenIsInconclusive(t *testing.T) {
 	for allowed, want := range map[bool]upgrade.Answer{false: upgrade.Unsure, true: upgrade.Go} {
 		r := newResult("1.21.4", Options{Archive: &Archive{}, AllowLimited: allowed})

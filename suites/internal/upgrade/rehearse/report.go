@@ -105,18 +105,24 @@ func (r *Result) checksOf(trial Trial, c report.Check, advice *report.Advice) []
 // Limits lists what was not checked, in addition to the checks without a result.
 func (r *Result) Limits() (limits []string) {
 	for _, u := range r.Unread {
-		if !u.Blocks && u.Part != partRootProbes {
+		switch {
+		case u.Blocks || u.Part == partRootProbes:
+		case r.Drill && u.Part == behavior.Unsampled: // its counts include what the drill has created, unlike the contents
+			limits = append(limits, u.Part+": the drill probes a sample")
+		default:
 			limits = append(limits, u.Part+": "+u.Why)
 		}
 	}
-	if r.Drill && r.SnapshotBytes == 0 { // no copy has run
-		return limits
+	const clients = "your clients and their leases: a copy is isolated from the network in both directions"
+	switch {
+	case !r.Drill:
+		return append(limits, clients,
+			"cluster-wide network policies (AdminNetworkPolicy, Calico, Cilium), which can allow egress to addresses that were not probed",
+			"a cluster with mixed versions")
+	case r.SnapshotBytes > 0: // otherwise, no copy has run
+		return append(limits, clients)
 	}
-	limits = append(limits, notRehearsed...)
-	if r.Drill {
-		return limits
-	}
-	return append(limits, "a cluster with mixed versions")
+	return limits
 }
 
 // Notes states how much the rehearsal compared.
@@ -139,12 +145,6 @@ func (r *Result) Notes() (notes []string) {
 	return notes
 }
 
-// notRehearsed lists what a copy can never test.
-var notRehearsed = []string{
-	"your clients and their leases: a copy is isolated from the network in both directions",
-	"cluster-wide network policies (AdminNetworkPolicy, Calico, Cilium), which can allow egress to addresses that were not probed",
-}
-
 func (r *Result) counts() []string {
 	var all []string
 	for _, p := range order {
@@ -158,7 +158,8 @@ func (r *Result) counts() []string {
 func (r *Result) requestCounts() []string {
 	var all []string
 	for _, area := range behavior.Areas {
-		if n := r.Compared[string(area)]; n > 0 {
+		comparesVersions := area == behavior.PathForms || area == behavior.RequestForms
+		if n := r.Compared[string(area)]; n > 0 && !(r.Drill && comparesVersions) {
 			all = append(all, countOf(n, string(area)))
 		}
 	}
@@ -210,7 +211,7 @@ func (r *Result) copyNotes() (notes []string) {
 			"Data written after the snapshot is lost",
 			seconds(r.Back.Open), seconds(r.Back.Whole), english.Count(r.Back.Pods, "Raft voter")))
 	}
-	if r.SnapshotBytes > 0 {
+	if r.SnapshotBytes > 0 && !r.Drill {
 		notes = append(notes, "network isolation was confirmed before the restore of "+bounded.Size(r.SnapshotBytes)+
 			": no pod of a copy reached the Kubernetes API server, or a listener that a control pod reached")
 	}
