@@ -231,7 +231,7 @@ func TestInvalidOptionsFailBeforeBuilding(t *testing.T) {
 }
 
 func TestOnly(t *testing.T) {
-	for only, want := range map[string]int{"vaultproof/*": 5, "traefik,hashicorp/*": 2, "kindest/node": 1, "traefik:v3.7.1": 1} {
+	for only, want := range map[string]int{"vaultproof/*": 4, "traefik,hashicorp/*": 2, "kindest/node": 1, "traefik:v3.7.1": 1} {
 		if refs, err := (Options{Only: strings.Split(only, ",")}).chosen(); err != nil || len(refs) != want {
 			t.Errorf("%s: %q (%v), want %d images", only, refs, err, want)
 		}
