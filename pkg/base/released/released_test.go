@@ -65,7 +65,7 @@ func TestMakeInstall(t *testing.T) {
 			t.Errorf("the sources of %s are in %q, want %s", path, got, want)
 		}
 	}
-	for _, name := range []string{"go.sum", "bootstrap/main.go", "deploy/images/internal/_modules/vault/go.mod.txt"} {
+	for _, name := range []string{"go.sum", "bootstrap/main.go", "deploy/images/internal/_modules/cluster/go.mod.txt"} {
 		_, err := os.Stat(filepath.Join(filepath.Dir(stale), name))
 		testutil.Must(t, err)
 	}
