@@ -80,6 +80,7 @@
 
 - name: robustness
   purpose: Random operations, faults and mistakes lose no keys and no write, and stop no Vault without its name.
+  measured: 44.4 min # 30 seeds, four at a time, on a busy machine
   timeout: 50
   needs: nothing
   package: ./bootstrap/internal/robustness
@@ -476,6 +477,7 @@
 
 - name: sidecar
   purpose: No bad mounted file fails a request. With one sidecar down, a crash of the leader costs at most 5 s.
+  measured: 8.4 min # on a busy machine
   timeout: 25
   needs: stack
   package: ./suites/internal/e2e/degraded
