@@ -46,8 +46,9 @@ func TestSidecarSurvivesMountedFiles(t *testing.T) {
 				harness.Cleanup(t, func(ctx context.Context) error {
 					return onNodes(ctx, pods, file, stopRepeating+`cp -p /run/original "$file"; rm /run/original`)
 				})
-				// The kubelet repairs the file about once a minute.
-				harness.Must(t, onNodes(t.Context(), pods, file, `cp -p "$file" /run/original; `+repeat(how.command)))
+				// The kubelet repairs the file about once a minute. A faster loop on every node would starve Vault of CPU time.
+				damage := repeat(how.command, 500*time.Millisecond)
+				harness.Must(t, onNodes(t.Context(), pods, file, `cp -p "$file" /run/original; `+damage))
 				warning := file.path
 				if file.name == "extra.hcl" && how.name == "emptied" {
 					warning = "" // that file is valid

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -26,11 +27,11 @@ shim=$(sed -n 's/^PPid:[[:space:]]*//p' "/proc/$sidecar/status" 2>/dev/null || t
 network() { nsenter -t "$sidecar" -n "$@"; }
 `
 
-// repeat is a script that runs a command 20 times a second in the background, until stopRepeating or for two minutes.
+// repeat is a script that runs a command at an interval in the background, until stopRepeating or for two minutes.
 // The command must not contain single quotes.
-func repeat(command string) string {
+func repeat(command string, interval time.Duration) string {
 	return `touch /run/repeating; setsid -f timeout 120 sh -c 'while [ -e /run/repeating ]; do ` + command +
-		`; sleep 0.05; done; touch /run/repeated' >/dev/null 2>&1; `
+		fmt.Sprint("; sleep ", interval.Seconds()) + `; done; touch /run/repeated' >/dev/null 2>&1; `
 }
 
 // stopRepeating waits for the last run of the command.

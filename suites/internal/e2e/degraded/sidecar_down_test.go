@@ -23,12 +23,14 @@ import (
 func TestSidecarDownDuringACrash(t *testing.T) {
 	const (
 		maxOutage = 5 * time.Second
+		// beforeItStarts is shorter than a restarted process takes to serve.
+		beforeItStarts = 50 * time.Millisecond
 		// noticed is longer than the supervisor takes to notice either state.
 		noticed = `sleep 5; echo "the sidecar is down"`
 		freeze  = `kill -STOP "$sidecar"; `
 		resume  = `kill -CONT "$sidecar"`
 	)
-	kill := repeat("pkill -KILL -x bootstrap")
+	kill := repeat("pkill -KILL -x bootstrap", beforeItStarts)
 	for _, c := range []struct {
 		name, do, undo string
 		// wins means that the pod without a sidecar has the longer Raft log, so that only it can be elected.
@@ -47,7 +49,7 @@ func TestSidecarDownDuringACrash(t *testing.T) {
 				return nodeFault("sidecar-down", c.do+noticed, c.undo, both[0].Pod), nil
 			}
 			crashLeader := func(now faulttest.State) (fault.Fault, error) {
-				do, undo := repeat("pkill -KILL -x vault")+`echo "Vault is killed at each start"`, stopRepeating
+				do, undo := repeat("pkill -KILL -x vault", beforeItStarts)+`echo "Vault is killed at each start"`, stopRepeating
 				if c.wins {
 					rule := fmt.Sprintf("OUTPUT -d %s -p tcp --dport %d -j DROP", fit.Status.PodIP, raftPort)
 					do, undo = "network iptables -I "+rule+"; sleep 0.6; "+do, "network iptables -D "+rule+"; "+undo
