@@ -129,8 +129,9 @@ func diagnosisLines(r *Report) (lines []string) {
 	slices.SortStableFunc(explained, func(a, b Fault) int {
 		return cmp.Or(cmp.Compare(failedCheck(b), failedCheck(a)), cmp.Compare(b.OutageMS, a.OutageMS))
 	})
+	names := faultNamesIn(r.Faults)
 	for _, f := range explained[:min(len(explained), most)] {
-		lines = append(lines, faultNamesIn(r.Faults).Replace(f.ID)+": "+f.Diagnosis.Summary)
+		lines = append(lines, names.Replace(f.ID)+": "+f.Diagnosis.Summary)
 		for _, l := range f.lines(true) {
 			lines = append(lines, fmt.Sprintf("%9s  %s  %s", l.At, l.Source, l.Text))
 		}

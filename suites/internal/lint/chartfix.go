@@ -77,12 +77,12 @@ func (b *builder) openFindings() (all []Finding) {
 func (b *builder) verifyFix(ctx context.Context, set *manifest.Set, file target.File, checks []string) error {
 	invalid := errors.New("this chart does not accept them") // the errors may quote credentials
 	values, objects, err := b.chart.Fix(checks, false)
-	parsed, parseErr := manifest.ParseValues("fix-values.yaml", []byte(values))
+	parsed, parseErr := manifest.ParseValues(report.FixValuesFile, []byte(values))
 	if err != nil || parseErr != nil {
 		return invalid
 	}
 	rendered, renderErr := set.Render(parsed)
-	if added, err := manifest.Parse("fix-objects.yaml", []byte(objects)); err == nil { // it fails if there is no object
+	if added, err := manifest.Parse(report.FixObjectsFile, []byte(objects)); err == nil { // it fails if there is no object
 		rendered = append(rendered, added.Objects...)
 	}
 	changed := *set
