@@ -185,7 +185,7 @@ unit: go ## Run the unit and integration tests, with the race detector where pos
 # there are CPUs, so that compiling the others fills the waits. The EARLY ones need no library that
 # the linter compiles, so they run concurrently with it.
 EARLY   := ./bootstrap ./bootstrap/internal/restore ./fixtures/lab ./deploy/terraform/runner ./bootstrap/... ./deploy/terraform
-WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/inspect/expiry ./suites/internal/upgrade/runbook \
+WAITING := ./suites/internal/vaultcopy ./suites/internal/inspect/expiry ./suites/internal/upgrade/runbook \
   ./suites/internal/e2e/failedrequests ./suites/...
 # These tests only run other programs, read or compile the sources, render pages, or repeat the checks
 # thousands of times, which the race detector makes several times slower.

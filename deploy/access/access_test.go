@@ -74,11 +74,11 @@ func TestRolesCoverTheCode(t *testing.T) {
 		// unused are calls that the command does not make, although its packages have them.
 		unused []apicalls.Call
 	}{
-		"check":    {parts: UpgradeCheck.WithKeyStore(), sources: []string{upgrade, "pkg/target"}, without: []string{"/rehearse/", "/rollout/"}},
-		"rehearse": {parts: UpgradeRehearse.WithKeyStore(), sources: []string{upgrade + "/rehearse", upgrade + "/isolation", upgrade + "/runbook", "pkg/target", "pkg/fault/lease.go", "pkg/fault/rehearsalcopies.go"}},
+		"check":    {parts: UpgradeCheck.WithKeyStore(), sources: []string{upgrade, "pkg/target"}, without: []string{"/rollout/"}},
+		"rehearse": {parts: UpgradeRehearse.WithKeyStore(), sources: []string{"suites/internal/vaultcopy", "suites/internal/vaultcopy/isolation", upgrade + "/runbook", "pkg/target", "pkg/fault/lease.go", "pkg/fault/rehearsalcopies.go"}},
 		"run": {
 			parts: UpgradeRun.WithKeyStore(), sources: []string{upgrade, "pkg/target", "suites/internal/measure", "pkg/probe", "pkg/kube", "suites/internal/inspect/clients"},
-			without: []string{"/rehearse/", "/eviction.go", "/apiserver.go", "/routing_delay.go"},
+			without: []string{"/eviction.go", "/apiserver.go", "/routing_delay.go"},
 			unused:  []apicalls.Call{"create namespaces", "patch namespaces", "delete namespaces"},
 		},
 		"failover": {

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -75,7 +75,7 @@ func (r *Case) KeepExits(pod *corev1.Pod) {
 }
 
 // KeepHistoryResult makes the evaluation of the client history the evidence for the promise about writes.
-func (r *Case) KeepHistoryResult(j judge.Judgement) { r.host.KeepHistory(j) }
+func (r *Case) KeepHistoryResult(j promisecheck.Judgement) { r.host.KeepHistory(j) }
 
 // Selected reports whether the run includes another check.
 func (r *Case) Selected(id string) bool { return slices.Contains(r.host.Selected, id) }

@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -50,7 +50,7 @@ type Runner interface {
 	AmendFaults(edit func(*report.Fault))
 	KeepLogLine(pod, container string, at time.Time, line []byte)
 	KeepExits(pod *corev1.Pod, isVault bool)
-	KeepHistory(judge.Judgement)
+	KeepHistory(promisecheck.Judgement)
 }
 
 // redact removes secrets from a message. Outside a run, it recognizes them only by pattern.

@@ -6,14 +6,14 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // RoutingLost is the cause of labels or endpoints that do not follow the leader.
 var RoutingLost = conformance.Cause{
-	ID: judge.RoutingLost.Cause, Risk: conformance.RiskOutage,
-	Problem: judge.RoutingLost.Advice.Problem, Fix: judge.RoutingLost.Advice.Fix,
+	ID: promisecheck.RoutingLost.Cause, Risk: conformance.RiskOutage,
+	Problem: promisecheck.RoutingLost.Advice.Problem, Fix: promisecheck.RoutingLost.Advice.Fix,
 }
 
 // RoutingConverged waits until the Service follows the leader, and returns the violations of the routing promise so far.

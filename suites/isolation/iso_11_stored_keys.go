@@ -14,7 +14,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -74,7 +74,7 @@ var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Measure("objects_searched_total", float64(search.searched))
 	r.Measure("secrets_searched_total", float64(len(needles)))
 	r.Log.Append(search.covered().Event(timeline.Objects))
-	exposed := errors.Join(append(search.printed, r.Violations(judge.Custody(r.Log.Since(time.Now()))))...)
+	exposed := errors.Join(append(search.printed, r.Violations(promisecheck.Custody(r.Log.Since(time.Now()))))...)
 	g.Expect(exposed).To(Succeed(), exposed)
 	return nil
 })

@@ -20,7 +20,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -139,7 +139,7 @@ func custodyAfter(t *testing.T, client *fake.Clientset, faults func()) runreport
 	faults()
 	time.Sleep(time.Minute)
 	requireNoError(t, stop(t.Context(), r))
-	return judge.Custody(r.Log.Events())
+	return promisecheck.Custody(r.Log.Events())
 }
 
 func requireNoError(t *testing.T, err error) {

@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
 )
 
@@ -17,7 +17,7 @@ var keysInLog = conformance.Cause{
 	ID: "keys-printed-to-log", Risk: conformance.RiskData,
 	Problem: "A workload prints Vault's keys and root token to its log",
 	Fix: "Send the output of vault operator init only to a key store, or encrypt it with -recovery-pgp-keys or " +
-		"-pgp-keys and -root-token-pgp-key. If the workload has run, it has disclosed them. " + judge.ReplaceKeysFix,
+		"-pgp-keys and -root-token-pgp-key. If the workload has run, it has disclosed them. " + promisecheck.ReplaceKeysFix,
 }
 
 var keysOnVolume = conformance.Cause{

@@ -16,7 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
@@ -72,7 +72,7 @@ var _ = conformance.Assert(ops08, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Measure("logs_total", float64(len(follower.logs)))
 	r.Measure("logs_bytes", totalBytes(follower.logs))
 	r.Measure("secrets_searched_total", float64(len(needles)))
-	failure := r.Proven(errors.Join(tooVerbose, r.Violations(judge.Custody(r.Log.Since(time.Now()))), checkDebugLines(follower.logs)))
+	failure := r.Proven(errors.Join(tooVerbose, r.Violations(promisecheck.Custody(r.Log.Since(time.Now()))), checkDebugLines(follower.logs)))
 	g.Expect(failure).To(Succeed(), failure)
 	local := slices.DeleteFunc(follower.logs, func(l scanned) bool { return l.source.external })
 	return r.ObservationError(errors.Join(incomplete, checkFullyScanned(local)))

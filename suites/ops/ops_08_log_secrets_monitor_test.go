@@ -29,7 +29,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -189,14 +189,14 @@ func custodyAfter(t *testing.T, r *conformance.Case, faults func(), needles ...l
 	runtime.GC()
 	stop := recordLogs(t.Context(), r, needles)
 	time.Sleep(time.Minute)
-	if p := judge.Custody(r.Log.Events()); p.Status == report.Held {
+	if p := promisecheck.Custody(r.Log.Events()); p.Status == report.Held {
 		t.Error("custody held before the logs were read to their end")
 	}
 	faults()
 	if err := stop(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
-	record := fmt.Sprint(judge.Custody(r.Log.Events()))
+	record := fmt.Sprint(promisecheck.Custody(r.Log.Events()))
 	for _, e := range r.Log.Events() {
 		record += fmt.Sprint(e.Sighting, e.Search)
 	}
@@ -205,7 +205,7 @@ func custodyAfter(t *testing.T, r *conformance.Case, faults func(), needles ...l
 			t.Error("the record contains a secret")
 		}
 	}
-	return judge.Custody(r.Log.Events())
+	return promisecheck.Custody(r.Log.Events())
 }
 
 func TestCustodyOfLogs(t *testing.T) {

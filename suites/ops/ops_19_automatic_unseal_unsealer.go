@@ -13,9 +13,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -38,7 +38,7 @@ func checkUnsealers(ctx context.Context, r *conformance.Case, seal *api.SealStat
 			r.WarnOf(d.Cause, "%s", d)
 			if !r.InSandbox() { // a sandbox lacks their keys
 				r.Log.Append(timeline.Event{
-					Kind: timeline.Setting, Subject: judge.SettingUnsealerDefect,
+					Kind: timeline.Setting, Subject: promisecheck.SettingUnsealerDefect,
 					Value: cmp.Or(d.Cause.ID, report.OtherCause), Detail: d.String(),
 				})
 			}

@@ -5,7 +5,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
 )
 
@@ -41,7 +41,7 @@ var _ = conformance.Assert(reh06, conformance.Conformance, func(ctx ginkgo.SpecC
 
 	r.By("checking how long the restarted pods stayed sealed")
 	r.Note("evaluating the record so far") // the end of the run evaluates the rest
-	p := judge.Reunseal(r.Log.Events())
+	p := promisecheck.Reunseal(r.Log.Events())
 	r.Measure("slowest_unseal_ms", p.LongestMS)
 	g.Expect(p.Violations).To(BeEmpty(), r.Violations(p))
 	return nil

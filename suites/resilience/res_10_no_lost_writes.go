@@ -15,7 +15,7 @@ import (
 	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/trial"
@@ -90,9 +90,9 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 	reachable := r.Target.Reach(ctx) == nil
 	limited, cancel := context.WithTimeout(ctx, evaluationTimeout)
 	defer cancel()
-	run := judge.Run{Ops: ops, Final: &final}
+	run := promisecheck.Run{Ops: ops, Final: &final}
 	run.Tell(r.Log.Events())
-	j := judge.Judge(limited, run)
+	j := promisecheck.Judge(limited, run)
 	r.KeepHistoryResult(j)
 	r.Measure("operations_total", float64(len(ops)))
 	for _, p := range j.Promises {
@@ -143,7 +143,7 @@ func staleReadScope(health *api.HealthResponse, err error) history.OldReads {
 
 // keepEveryGuarantee requires a history without violations. A gap in the history is inconclusive.
 func keepEveryGuarantee(r *conformance.Case) types.GomegaMatcher {
-	return conformance.Matcher(func(j judge.Judgement) error {
+	return conformance.Matcher(func(j promisecheck.Judgement) error {
 		var violations []error
 		for _, p := range j.Broken() {
 			violations = append(violations, errors.New(p.Sentence()))
@@ -163,8 +163,8 @@ func keepEveryGuarantee(r *conformance.Case) types.GomegaMatcher {
 }
 
 // evaluatedGrants reports whether the history has a token or a lease that could have been lost.
-func evaluatedGrants(j judge.Judgement) bool {
-	return slices.ContainsFunc(j.Promises, func(p judge.Promise) bool { return p.ID == "lost_grants" && p.Judged > 0 })
+func evaluatedGrants(j promisecheck.Judgement) bool {
+	return slices.ContainsFunc(j.Promises, func(p promisecheck.Promise) bool { return p.ID == "lost_grants" && p.Judged > 0 })
 }
 
 // attributeLosses attributes each lost write to the first fault after its acknowledgement, or to the last fault.

@@ -9,20 +9,20 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
 func TestKeepEveryGuarantee(t *testing.T) {
-	broken := judge.Promise{Text: "acknowledged writes are not lost", Judged: 10, Of: "acknowledged writes", Broken: []string{"key a, version 3: it is at version 2"}}
+	broken := promisecheck.Promise{Text: "acknowledged writes are not lost", Judged: 10, Of: "acknowledged writes", Broken: []string{"key a, version 3: it is at version 2"}}
 	for name, c := range map[string]struct {
-		judgement judge.Judgement
+		judgement promisecheck.Judgement
 		want      string
 	}{
-		"kept":             {judge.Judgement{Promises: []judge.Promise{{Judged: 10}}}, ""},
-		"a loss":           {judge.Judgement{Promises: []judge.Promise{broken}}, "was violated once in 10 acknowledged writes: key a, version 3: it is at version 2"},
-		"a gap":            {judge.Judgement{Gaps: []string{"RES-01#1: too little traffic"}}, "too little traffic"},
-		"a loss and a gap": {judge.Judgement{Promises: []judge.Promise{broken}, Gaps: []string{"too little traffic"}}, "was violated"},
+		"kept":             {promisecheck.Judgement{Promises: []promisecheck.Promise{{Judged: 10}}}, ""},
+		"a loss":           {promisecheck.Judgement{Promises: []promisecheck.Promise{broken}}, "was violated once in 10 acknowledged writes: key a, version 3: it is at version 2"},
+		"a gap":            {promisecheck.Judgement{Gaps: []string{"RES-01#1: too little traffic"}}, "too little traffic"},
+		"a loss and a gap": {promisecheck.Judgement{Promises: []promisecheck.Promise{broken}, Gaps: []string{"too little traffic"}}, "was violated"},
 	} {
 		err := mismatch(c.judgement, keepEveryGuarantee(&conformance.Case{}))
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {

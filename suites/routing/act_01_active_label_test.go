@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
@@ -87,7 +87,7 @@ func TestAPodWithoutLabelsIsReported(t *testing.T) {
 func TestAPodWithoutLabelsViolatesRouting(t *testing.T) {
 	promises := []report.Promise{{Name: report.Routing, Status: report.Held}}
 	finding := report.Finding{Cause: podWithoutLabel.ID, Observed: []string{"no label"}}
-	judge.AgreeWith(promises, []report.Check{{ID: act01.ID, Findings: []report.Finding{finding}}})
+	promisecheck.AgreeWith(promises, []report.Check{{ID: act01.ID, Findings: []report.Finding{finding}}})
 	if promises[0].Status != report.Violated {
 		t.Errorf("routing is %s", promises[0])
 	}

@@ -16,9 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
@@ -209,7 +209,7 @@ func routeOnlyTo(active string, byReadiness bool) OmegaMatcher {
 		}
 		cause := wrongEndpoints
 		if byReadiness {
-			cause.Fix = judge.ReadinessFix
+			cause.Fix = promisecheck.ReadinessFix
 		}
 		cause, hint := withStraySlice(cause, endpoints, active)
 		return cause.Errorf("", "%s%s", matcher.FailureMessage(endpoints), hint)
@@ -220,7 +220,7 @@ func routeOnlyTo(active string, byReadiness bool) OmegaMatcher {
 func withStraySlice(cause conformance.Cause, endpoints []target.Endpoint, active string) (_ conformance.Cause, hint string) {
 	for _, e := range endpoints {
 		if e.Pod.Name != active && e.StraySlice != "" {
-			cause.Fix = judge.StraySlice(e.StraySlice)
+			cause.Fix = promisecheck.StraySlice(e.StraySlice)
 			return cause, ": EndpointSlice " + e.StraySlice + " lists " + e.Address
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
@@ -33,7 +33,7 @@ var (
 	selectsOtherPods = conformance.Cause{
 		ID: "selector-matches-other-pods", Risk: conformance.RiskOutage,
 		Problem: "A Service for Vault also routes to other pods",
-		Fix:     judge.OtherPodsFix,
+		Fix:     promisecheck.OtherPodsFix,
 	}
 	wrongBackendPort = conformance.Cause{
 		ID: "wrong-backend-port", Risk: conformance.RiskOutage,

@@ -15,8 +15,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -100,7 +100,7 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 // endpointsFollowed reports whether the endpoints were seen to follow the active pod. The absence of a violation does
 // not show that: a Service of all pods has none either.
 func endpointsFollowed(events []timeline.Event) bool {
-	promise, _ := judge.Routing(events)
+	promise, _ := promisecheck.Routing(events)
 	return promise.Status == report.Held
 }
 

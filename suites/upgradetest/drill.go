@@ -14,9 +14,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
+	"github.com/vaultproof/vaultproof/suites/internal/drill"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/drill"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // DrillOptions select the Vault and its backup. They correspond to the flags of `vaultproof drill`.
@@ -64,7 +64,7 @@ func (o DrillOptions) run(ctx context.Context, out io.Writer, timeout time.Durat
 		AllowSealAccess: o.AllowSealAccess, SealSecret: o.SealSecret, SealAddresses: o.SealAddresses,
 	}
 	find := target.Options{Namespace: o.Namespace, File: o.TargetFile, TokenFile: o.TokenFile}
-	copies := rehearse.Options{
+	copies := vaultcopy.Options{
 		MaxAge: o.MaxAge, Timeout: timeout, Registry: o.Registry,
 		AllowSealAccess: o.AllowSealAccess, SealSecret: o.SealSecret, SealAddresses: o.SealAddresses,
 	}

@@ -28,8 +28,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/gate"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // Answer says whether Vault can be upgraded.
@@ -140,7 +140,7 @@ func (o Options) run(ctx context.Context, out io.Writer, deadline func() (time.T
 	result := gate.Run(ctx, gate.Options{
 		Find:  func(ctx context.Context) (*target.Target, error) { return target.Find(ctx, kube.Fast(config), find) },
 		Check: check, CheckOnly: o.CheckOnly,
-		Rehearsal: rehearse.Options{
+		Rehearsal: vaultcopy.Options{
 			Kubeconfig: kubeconfig, Context: o.Context, Test: o.copyTest(),
 			AllowSealAccess: o.AllowSealAccess, SealSecret: o.SealSecret, SealAddresses: o.SealAddresses,
 		},
@@ -155,11 +155,11 @@ func (o Options) run(ctx context.Context, out io.Writer, deadline func() (time.T
 }
 
 // copyTest adapts Options.Test to the rehearsal.
-func (o Options) copyTest() func(context.Context, rehearse.Copy) error {
+func (o Options) copyTest() func(context.Context, vaultcopy.Copy) error {
 	if o.Test == nil {
 		return nil
 	}
-	return func(ctx context.Context, copied rehearse.Copy) error {
+	return func(ctx context.Context, copied vaultcopy.Copy) error {
 		client, err := clientOf(copied)
 		if err != nil {
 			return err
@@ -169,7 +169,7 @@ func (o Options) copyTest() func(context.Context, rehearse.Copy) error {
 }
 
 // clientOf ignores Vault's variables, because one such as VAULT_AGENT_ADDR would send the requests to the user's Vault.
-func clientOf(copied rehearse.Copy) (*api.Client, error) {
+func clientOf(copied vaultcopy.Copy) (*api.Client, error) {
 	config := &api.Config{
 		Address:    copied.Address,
 		HttpClient: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}}},

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 func TestInvalidOptions(t *testing.T) {
@@ -98,7 +98,7 @@ func TestOwnTestReachesOnlyTheCopy(t *testing.T) {
 		got, err = client.Logical().ReadWithContext(ctx, "secret/app")
 		return err
 	}}
-	if err := opts.copyTest()(t.Context(), rehearse.Copy{Address: copied.URL, Token: "copy", CACert: ca}); err != nil {
+	if err := opts.copyTest()(t.Context(), vaultcopy.Copy{Address: copied.URL, Token: "copy", CACert: ca}); err != nil {
 		t.Fatal(err)
 	}
 	if got.Data["token"] != "copy" {

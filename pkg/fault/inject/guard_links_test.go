@@ -14,8 +14,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -227,7 +227,7 @@ func TestThePromisesEndWhereTheLinkWasLost(t *testing.T) {
 			v.log.Append(timeline.Event{Kind: timeline.End, Value: "stopped early"})
 
 			v.Expect(v.guard.Err()).To(MatchError(fault.ErrPodLost))
-			unsealing := judge.Promises(v.log.Events(), nil)[1]
+			unsealing := promisecheck.Promises(v.log.Events(), nil)[1]
 			v.Expect(unsealing.Name).To(Equal(report.Reunseal))
 			v.Expect(unsealing.Status == report.Violated).To(Equal(c.violated), unsealing.Text)
 		})

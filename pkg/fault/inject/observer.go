@@ -3,8 +3,8 @@ package inject
 import (
 	"context"
 
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -18,7 +18,7 @@ type Observer interface {
 	// Stop completes the record. Further calls do nothing.
 	Stop(context.Context) error
 	// Report saves Vault's logs in dir, and returns the report of the completed record, without a verdict.
-	Report(ctx context.Context, dir string, faults []report.Fault, history *judge.Judgement) (*report.Report, error)
+	Report(ctx context.Context, dir string, faults []report.Fault, history *promisecheck.Judgement) (*report.Report, error)
 	// WithPossibleCauses adds to a failure the findings of lint that can explain why Vault is still not healthy.
 	WithPossibleCauses(ctx context.Context, failure error) error
 	// Redact removes Vault's keys and tokens from a text.

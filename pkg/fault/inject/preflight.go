@@ -14,7 +14,7 @@ import (
 
 const (
 	// Baseline is the minimum time that the load runs before and after a fault, to show that the fault caused what
-	// happened in between. It matches what pkg/judge requires. Between two faults, one period serves both.
+	// happened in between. It matches what pkg/promisecheck requires. Between two faults, one period serves both.
 	Baseline = 3 * time.Second
 	// StablePeriod is the maximum length of that period before a fault.
 	StablePeriod = 5 * time.Second

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -58,12 +58,12 @@ type Promises struct {
 // violation returns the first violation, or nil. A late unseal that an overloaded machine may explain prevents the next
 // fault, but does not end the current one, whose remaining time may settle the question.
 func (p *Promises) violation(log *timeline.Log, duringFault bool) *Stop {
-	lost := judge.Durability(p.History()).Broken()
+	lost := promisecheck.Durability(p.History()).Broken()
 	if len(lost) > 0 {
 		return newStop(Violated, fmt.Errorf("Vault lost an acknowledged write: %s", lost[0].Broken[0]))
 	}
 	now := time.Now()
-	unsealing := judge.Reunseal(append(log.Since(now), timeline.Event{At: now}))
+	unsealing := promisecheck.Reunseal(append(log.Since(now), timeline.Event{At: now}))
 	if len(unsealing.Violations) == 0 || p.Accepted != nil && p.Accepted(unsealing) {
 		return nil
 	}

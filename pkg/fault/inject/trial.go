@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -172,7 +172,7 @@ func AwaitRouting(ctx context.Context, log *timeline.Log) report.Promise {
 	defer cancel()
 	for {
 		now := time.Now()
-		p, pending := judge.Routing(append(log.Since(now), timeline.Event{At: now}))
+		p, pending := promisecheck.Routing(append(log.Since(now), timeline.Event{At: now}))
 		if !pending || timeline.Sleep(ctx, SamplingDelay) != nil {
 			return p
 		}

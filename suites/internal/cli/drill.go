@@ -15,9 +15,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
+	"github.com/vaultproof/vaultproof/suites/internal/drill"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/drill"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // keyForms summarizes what secretfile.ReadKeys accepts.
@@ -142,7 +142,7 @@ func (d *drillCall) runFromManifests(ctx context.Context) error {
 			return err
 		})
 		if err != nil && !errors.Is(err, sandbox.ErrManifests) {
-			return fmt.Errorf("%w: %w", rehearse.ErrCluster, err)
+			return fmt.Errorf("%w: %w", vaultcopy.ErrCluster, err)
 		}
 		return err
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -98,7 +98,7 @@ func otherProblemsOf(c conformance.Check) (all []otherProblem) {
 	for _, cause := range c.OtherProblems() {
 		all = append(all, otherProblem{cause.ID, cause.Problem, cause.Fix})
 	}
-	for _, f := range judge.TitledFindings(c.ID) {
+	for _, f := range promisecheck.TitledFindings(c.ID) {
 		all = append(all, otherProblem{f.Cause, f.Advice.Problem, f.Advice.Fix})
 	}
 	return all

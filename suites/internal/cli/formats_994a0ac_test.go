@@ -18,8 +18,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // files994a0ac contains files that release 994a0ac wrote or, for those that only users write, accepted. Fields of the
@@ -47,7 +47,7 @@ func TestReleasedJSONOutputs(t *testing.T) {
 func requireJSONOutputs(t *testing.T, dir string) {
 	requireOutput[describedJSON](t, dir, "describe.json")
 	answers := []upgrade.Answer{
-		requireOutput[rehearse.Result](t, dir, "upgrade-rehearse.json").Answer,
+		requireOutput[vaultcopy.Result](t, dir, "upgrade-rehearse.json").Answer,
 		requireOutput[checkJSON](t, dir, "upgrade-check.json").Answer,
 		requireOutput[rollout.Result](t, dir, "upgrade-run.json").Answer, // also of watch, and of rehearse --manifests
 	}

@@ -7,10 +7,10 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // filesFa104aa0 contains the report of an interrupted quick run of release fa104aa0. upgrade-rehearse.json is that of
@@ -27,7 +27,7 @@ func TestReleasedContextAndUntestedChecks(t *testing.T) {
 }
 
 func TestReleasedReasonsOfTheCoverage(t *testing.T) {
-	coverage := requireOutput[rehearse.Result](t, filesFa104aa0, "upgrade-rehearse.json").Coverage
+	coverage := requireOutput[vaultcopy.Result](t, filesFa104aa0, "upgrade-rehearse.json").Coverage
 	NewWithT(t).Expect(coverage.Mounts.Reasons).NotTo(BeEmpty())
 	NewWithT(t).Expect(coverage.Roles.Reasons).NotTo(BeEmpty())
 }
@@ -39,7 +39,7 @@ func TestReleasedUnsealerNodeStillPreventsAPass(t *testing.T) {
 		var events []timeline.Event
 		g.Expect(timeline.Scan(bytes.NewReader(record), func(e timeline.Event) { events = append(events, e) })).To(Succeed())
 		timeline.Sort(events)
-		return judge.Promises(events, nil)[1].Status
+		return promisecheck.Promises(events, nil)[1].Status
 	}
 	run, unsealer := readFile(t, files86b15dfc, timeline.File), readFile(t, filesFa104aa0, "unsealer-node.ndjson")
 	g.Expect(reunseal(run)).To(Equal(report.Held))

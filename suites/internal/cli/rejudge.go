@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -34,7 +34,7 @@ is inconsistent, 2 the files are incomplete.`,
 
 func (c *Call) rejudge(ctx context.Context) error {
 	dir := c.args[0]
-	run, err := judge.Read(dir)
+	run, err := promisecheck.Read(dir)
 	stored, storedErr := report.Load(dir)
 	if err != nil { // a run without load has no history, but it may have a record
 		promises, violated := rejudgePromises(dir, stored, nil)
@@ -51,13 +51,13 @@ func (c *Call) rejudge(ctx context.Context) error {
 			return coded{err, exitInconclusive}
 		}
 	}
-	j := judge.Judge(ctx, run)
+	j := promisecheck.Judge(ctx, run)
 	promises, violated := rejudgePromises(dir, stored, &j)
 	if violated {
 		j.Verdict = report.NotCertified
 	}
 	picture, drawErr := j.Draw(dir)
-	errs := []error{drawErr, c.printResult(j.Verdict, string(j.Verdict), func(w io.Writer) error { return judge.Print(w, j) })}
+	errs := []error{drawErr, c.printResult(j.Verdict, string(j.Verdict), func(w io.Writer) error { return promisecheck.Print(w, j) })}
 	note := func(format string, args ...any) { errs = append(errs, c.printValue(fmt.Sprintf(format, args...), nil)) }
 	if promises != "" {
 		note("%s", promises)
@@ -83,19 +83,19 @@ func (c *Call) rejudge(ctx context.Context) error {
 
 // rejudgePromises returns a line for each promise, or "" for a run of a release that stored only the client history.
 // violated ignores the promises whose violations the stored report accepts.
-func rejudgePromises(dir string, stored *report.Report, j *judge.Judgement) (text string, violated bool) {
+func rejudgePromises(dir string, stored *report.Report, j *promisecheck.Judgement) (text string, violated bool) {
 	file, err := os.Open(filepath.Join(dir, timeline.File))
 	if err != nil {
-		return "", false // judge.Read reports it
+		return "", false // promisecheck.Read reports it
 	}
 	defer file.Close()
 	events, _ := timeline.Read(file)
 	if !slices.ContainsFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.Bound || e.Kind == timeline.End }) {
 		return "", false
 	}
-	promises := judge.Promises(events, j)
+	promises := promisecheck.Promises(events, j)
 	if stored != nil {
-		judge.AgreeWith(promises, stored.Checks)
+		promisecheck.AgreeWith(promises, stored.Checks)
 	}
 	for _, p := range promises {
 		text += fmt.Sprintf("\n%-9s  %s", p.Name, oneLine(p.String()))

@@ -17,8 +17,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/manifests"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // The limits of --timeout: two copies take a few minutes, and their certificates are valid for a day.
@@ -27,7 +27,7 @@ const minRehearsalTimeout, maxRehearsalTimeout = 3 * time.Minute, 12 * time.Hour
 const fromSnapshotFlag, testCommandFlag = "from-snapshot", "test-command"
 
 func (u *upgradeCall) rehearseCommand() *cobra.Command {
-	var opts rehearse.Options
+	var opts vaultcopy.Options
 	var manifests manifestFlags
 	cmd := &cobra.Command{
 		Use:   "rehearse",
@@ -90,7 +90,7 @@ and signatures that it issues are valid, and your Vault has no record of them.`,
 
 // addRehearsalFlags adds the flags of the rehearsal, which upgrade gate performs too. It returns a function that
 // validates them and completes opts.
-func (u *upgradeCall) addRehearsalFlags(cmd *cobra.Command, opts *rehearse.Options) (validate func() error) {
+func (u *upgradeCall) addRehearsalFlags(cmd *cobra.Command, opts *vaultcopy.Options) (validate func() error) {
 	validateCopies := u.addCopyFlags(cmd, opts)
 	cmd.Flags().StringVar(&opts.Snapshot, fromSnapshotFlag, "", "restore the Raft snapshot in `FILE`, or - for standard input, instead of taking one")
 	readTest := u.testCommand(cmd, opts)
@@ -109,7 +109,7 @@ func (u *upgradeCall) addRehearsalFlags(cmd *cobra.Command, opts *rehearse.Optio
 }
 
 // addCopyFlags is addRehearsalFlags for the flags that a drill has too.
-func (u *upgradeCall) addCopyFlags(cmd *cobra.Command, opts *rehearse.Options) (validate func() error) {
+func (u *upgradeCall) addCopyFlags(cmd *cobra.Command, opts *vaultcopy.Options) (validate func() error) {
 	durationVar(cmd.Flags(), &opts.Timeout, "timeout", 30*time.Minute, "maximum duration; the copies are deleted after it, even if this process is killed")
 	cmd.Flags().BoolVar(&opts.AllowSealAccess, "allow-seal-access", false, "with auto-unseal, give the copies the seal's credentials and network access to the key service")
 	cmd.Flags().StringVar(&opts.SealSecret, "seal-secret", "", "`NAME` of a Secret in Vault's namespace with the seal's environment variables for the copies")
@@ -134,7 +134,7 @@ func (u *upgradeCall) addCopyFlags(cmd *cobra.Command, opts *rehearse.Options) (
 }
 
 // testCommand adds --test-command, and returns a function that validates it and sets opts.Test.
-func (u *upgradeCall) testCommand(cmd *cobra.Command, opts *rehearse.Options) func() error {
+func (u *upgradeCall) testCommand(cmd *cobra.Command, opts *vaultcopy.Options) func() error {
 	line := cmd.Flags().String(testCommandFlag, "",
 		"run the shell `COMMAND` with VAULT_ADDR, VAULT_TOKEN and VAULT_CACERT of the upgraded copy; a failure is a finding")
 	return func() error {
@@ -145,22 +145,22 @@ func (u *upgradeCall) testCommand(cmd *cobra.Command, opts *rehearse.Options) fu
 		case u.check.To == "" && !u.usesManifests(): // the gate takes the version from the manifests
 			return errors.New("--test-command runs against the new version: set --to")
 		default:
-			opts.Test = rehearse.Command(*line, u.stderr) // standard output has only the result
+			opts.Test = vaultcopy.Command(*line, u.stderr) // standard output has only the result
 		}
 		return nil
 	}
 }
 
-func (u *upgradeCall) rehearse(ctx context.Context, t *target.Target, opts rehearse.Options) error {
+func (u *upgradeCall) rehearse(ctx context.Context, t *target.Target, opts vaultcopy.Options) error {
 	kubeconfig, err := u.printedKubeconfig()
 	if err != nil {
 		return coded{err, exitInfrastructure}
 	}
 	opts.To, opts.Registry, opts.Kubeconfig, opts.Context = u.check.To, u.Registry, kubeconfig, u.options.Context
 	opts.ProberImage, opts.AllowLimited = u.options.ProberImage, opts.To == ""
-	result, err := rehearse.Rehearse(ctx, t, opts)
+	result, err := vaultcopy.Rehearse(ctx, t, opts)
 	switch {
-	case errors.Is(err, rehearse.ErrCluster):
+	case errors.Is(err, vaultcopy.ErrCluster):
 		return coded{err, exitInfrastructure}
 	case err != nil:
 		return coded{err, exitInconclusive}

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
@@ -61,7 +61,7 @@ func (b *builder) failDisclosedKeys(set *manifest.Set, r *runner.StaticResult) e
 			continue
 		case len(hits) > 0 && (o.GetKind() != "Secret" || o.GetUID() == ""):
 			message = fmt.Sprintf("%s contains %s", object, hits[0])
-			advice.Fix = "Copy it to a safe place, and remove it. The repository's history keeps the value. " + judge.ReplaceKeysFix
+			advice.Fix = "Copy it to a safe place, and remove it. The repository's history keeps the value. " + promisecheck.ReplaceKeysFix
 		case storesRootToken(o):
 			message, advice.Problem = object+" has the operator keep the root token in a Secret", "A root token is stored in the cluster"
 			advice.Fix = "Set spec.unsealConfig.options.storeRootToken to false. Then revoke the token with -mode=orphan, which " +

@@ -13,7 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -264,7 +264,7 @@ func TestEvidenceShowsWhetherVaultRecovered(t *testing.T) {
 			dir := filepath.Join(l.artifacts, "tests", "1-TestShop-a-b")
 			g.Expect(e.Page()).To(And(Equal(filepath.Join(dir, report.HTMLFile)), BeARegularFile()))
 			g.Expect(os.ReadFile(filepath.Join(dir, "shop-app.log"))).NotTo(ContainSubstring(token))
-			record, err := judge.Read(dir)
+			record, err := promisecheck.Read(dir)
 			g.Expect(err).NotTo(HaveOccurred())
 			g.Expect(record.Ops).NotTo(BeEmpty())
 			r, err := report.Load(dir)

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -43,7 +43,7 @@ func (unchecked) Redact(text string) string              { return leak.RedactTex
 
 func (unchecked) WithPossibleCauses(_ context.Context, failure error) error { return failure }
 
-func (unchecked) Report(_ context.Context, _ string, faults []report.Fault, _ *judge.Judgement) (*report.Report, error) {
+func (unchecked) Report(_ context.Context, _ string, faults []report.Fault, _ *promisecheck.Judgement) (*report.Report, error) {
 	return &report.Report{Faults: faults}, nil
 }
 
@@ -51,7 +51,7 @@ func (unchecked) Report(_ context.Context, _ string, faults []report.Fault, _ *j
 type record struct {
 	ops        []history.Op
 	final      history.Final
-	evaluation judge.Judgement
+	evaluation promisecheck.Judgement
 }
 
 // promises evaluates the record as a run does.
@@ -63,8 +63,8 @@ func (l *Load) promises(ctx context.Context, ops []history.Op, final history.Fin
 	if l.traits.StandbyReads {
 		final.OldReads = history.OfAll // it may be a performance secondary
 	}
-	run := judge.Run{Ops: ops, Final: &final}
+	run := promisecheck.Run{Ops: ops, Final: &final}
 	run.Tell(events)
-	l.record = record{ops: ops, final: final, evaluation: judge.Judge(ctx, run)}
-	return judge.Promises(events, &l.record.evaluation)
+	l.record = record{ops: ops, final: final, evaluation: promisecheck.Judge(ctx, run)}
+	return promisecheck.Promises(events, &l.record.evaluation)
 }

@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -86,7 +86,7 @@ func (c caseRunner) KeepExits(pod *corev1.Pod, isVault bool) {
 	c.ck.recorder.collector.AddPod(pod, isVault)
 }
 
-func (c caseRunner) KeepHistory(j judge.Judgement) { c.ck.recorder.history.Store(&j) }
+func (c caseRunner) KeepHistory(j promisecheck.Judgement) { c.ck.recorder.history.Store(&j) }
 
 // readSize adds Vault's size to the report. It never fails the run.
 func (ck *checker) readSize(ctx context.Context) {

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
@@ -53,9 +53,9 @@ func (rec *recorder) evaluateHistory(ctx context.Context, ops []history.Op, fina
 	if rec.plan.traits.StandbyReads {
 		final.OldReads = history.OfAll // it may be a performance secondary
 	}
-	run := judge.Run{Ops: ops, Final: &final}
+	run := promisecheck.Run{Ops: ops, Final: &final}
 	run.Tell(rec.log.Events())
-	evaluation := judge.Judge(ctx, run)
+	evaluation := promisecheck.Judge(ctx, run)
 	rec.history.Store(&evaluation)
 	_, err := evaluation.Draw(rec.dir)
 	// rejudge needs the final state to repeat a violation. Without one, it must stay inconclusive for a run that stopped.

@@ -11,7 +11,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -56,7 +56,7 @@ func TestTheHistoryOfAnInterruptedRunShowsLostWrites(t *testing.T) {
 	} {
 		rec := newTestRun(t).recorder
 		rec.evaluateHistory(t.Context(), c.ops, c.final)
-		gomega.NewWithT(t).Expect(judge.Promises(nil, rec.history.Load())).To(gomega.ContainElement(
+		gomega.NewWithT(t).Expect(promisecheck.Promises(nil, rec.history.Load())).To(gomega.ContainElement(
 			gomega.And(gomega.HaveField("Name", report.Writes), gomega.HaveField("Status", c.want))), name)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -121,7 +121,7 @@ func (o *observer) Stop(ctx context.Context) (err error) {
 
 // Report has the gates, and a finding for each violation of a promise.
 func (o *observer) Report(
-	ctx context.Context, dir string, faults []report.Fault, history *judge.Judgement,
+	ctx context.Context, dir string, faults []report.Fault, history *promisecheck.Judgement,
 ) (*report.Report, error) {
 	ck := o.checker
 	ck.recorder.dir = dir

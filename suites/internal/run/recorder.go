@@ -9,8 +9,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -27,7 +27,7 @@ type recorder struct {
 	started   time.Time
 	collector diagnose.Collector
 	sampler   atomic.Pointer[probe.Prober] // while it samples the pods
-	history   atomic.Pointer[judge.Judgement]
+	history   atomic.Pointer[promisecheck.Judgement]
 
 	stopRecord     func(context.Context, time.Duration) // nil unless the pods are watched
 	watchesRouting bool                                 // the record has the labels and the endpoints without the load
@@ -129,7 +129,7 @@ func (rec *recorder) watchRouting(ctx context.Context) (*probe.Watcher, error) {
 	for _, name := range activeOnly {
 		e := timeline.Event{Kind: timeline.Service, Subject: name, Value: timeline.ActiveOnly}
 		if rec.plan.traits.ReadinessRoute && name == t.ActiveService {
-			e.Detail = judge.ByReadiness
+			e.Detail = promisecheck.ByReadiness
 		}
 		rec.log.Append(e)
 	}

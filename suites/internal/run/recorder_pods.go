@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/run/diagnose"
@@ -34,7 +34,7 @@ func (p *podPoller) pollUntilDecided(ctx context.Context, limit time.Duration) {
 	for deadline := time.Now().Add(limit); ctx.Err() == nil; _ = timeline.Sleep(ctx, pollEvery) {
 		p.poll(ctx)
 		now := time.Now()
-		if now.After(deadline) || p.results.incomplete() || !judge.Pending(append(p.log.Since(now), timeline.Event{At: now})) {
+		if now.After(deadline) || p.results.incomplete() || !promisecheck.Pending(append(p.log.Since(now), timeline.Event{At: now})) {
 			return
 		}
 	}

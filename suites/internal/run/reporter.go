@@ -9,7 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/run/diagnose"
 )
@@ -89,7 +89,7 @@ func (rp *reporter) evaluatePromises() []report.Promise {
 	if rp.vault.target == nil {
 		return nil
 	}
-	promises := judge.Promises(rp.recorder.log.Events(), rp.recorder.history.Load())
+	promises := promisecheck.Promises(rp.recorder.log.Events(), rp.recorder.history.Load())
 	for _, p := range promises {
 		unsealResult := rp.results.checks["REH-06"]
 		if p.Name == report.Reunseal && p.Status == report.NotVerified && unsealResult.Status == report.Passed {
@@ -117,7 +117,7 @@ func (rp *reporter) evaluatePromises() []report.Promise {
 		}
 	}
 	byID := func(a, b report.Check) int { return cmp.Compare(a.ID, b.ID) }
-	judge.AgreeWith(promises, slices.SortedFunc(maps.Values(rp.results.checks), byID))
+	promisecheck.AgreeWith(promises, slices.SortedFunc(maps.Values(rp.results.checks), byID))
 	return promises
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
 )
 
 // responseTimeout is the time allowed for a running Vault to respond, and to become active after it is unsealed.

@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
 )
 
 var (

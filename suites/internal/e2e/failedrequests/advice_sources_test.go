@@ -90,7 +90,7 @@ func printedTexts(t *testing.T) map[token.Position]string {
 		}
 		return true
 	}
-	for directory := range strings.FieldsSeq("bootstrap isolation ops rehearsal resilience routing tenancy tls internal/inspect ../pkg/judge") {
+	for directory := range strings.FieldsSeq("bootstrap isolation ops rehearsal resilience routing tenancy tls internal/inspect ../pkg/promisecheck") {
 		err := filepath.WalkDir(filepath.Join("../../..", directory), func(name string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") {
 				ast.Inspect(must(parser.ParseFile(files, name, nil, parser.SkipObjectResolution)), collect)

@@ -22,8 +22,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
 )
 
 // find discovers the stack.
@@ -45,11 +45,11 @@ func runningVersion(t *testing.T, vault *target.Target) string {
 }
 
 // rehearsed rehearses an upgrade to the current version, which tests the copying itself.
-func rehearsed(t *testing.T, vault *target.Target, opts rehearse.Options) *rehearse.Result {
+func rehearsed(t *testing.T, vault *target.Target, opts vaultcopy.Options) *vaultcopy.Result {
 	t.Helper()
 	opts.To, opts.Timeout = runningVersion(t, vault), 10*time.Minute
 	before := podIdentities(t, vault)
-	result, err := rehearse.Rehearse(t.Context(), vault, opts)
+	result, err := vaultcopy.Rehearse(t.Context(), vault, opts)
 	harness.Must(t, err)
 	if after := podIdentities(t, vault); !slices.Equal(before, after) {
 		t.Errorf("the pods of the original were %v, and are %v", before, after)
@@ -86,7 +86,7 @@ func rehearsalNamespaces(ctx context.Context, client kubernetes.Interface) ([]st
 		return nil, fmt.Errorf("listing the namespaces of rehearsals: %w", err)
 	}
 	for _, one := range all.Items {
-		if strings.HasPrefix(one.Name, rehearse.NamePrefix) {
+		if strings.HasPrefix(one.Name, vaultcopy.NamePrefix) {
 			names = append(names, one.Name)
 		}
 	}
@@ -112,7 +112,7 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 	// The shipped policy does not allow this write, so it shows that the command has the copy's root token.
 	const command = `curl --fail --silent --show-error --noproxy '*' --cacert "$VAULT_CACERT" \
 		--header "X-Vault-Token: $VAULT_TOKEN" --data '{"policy": "# empty"}' "$VAULT_ADDR/v1/sys/policies/acl/only-in-the-copy"`
-	opts := rehearse.Options{Kubeconfig: harness.Kubeconfig(), Test: rehearse.Command(command, t.Output())}
+	opts := vaultcopy.Options{Kubeconfig: harness.Kubeconfig(), Test: vaultcopy.Command(command, t.Output())}
 	result := rehearsed(t, limited, opts)
 	if result.Compared[string(behavior.Capabilities)] == 0 || result.Compared["your test"] == 0 {
 		t.Errorf("compared %v, want requests to both versions and the command", result.Compared)
@@ -149,7 +149,7 @@ func TestEgressPolicyIsDetected(t *testing.T) {
 		}
 		opened <- err
 	}()
-	result := rehearsed(t, vault, rehearse.Options{})
+	result := rehearsed(t, vault, vaultcopy.Options{})
 	harness.Must(t, <-opened)
 	if result.Answer != upgrade.Unsure || result.SnapshotBytes != 0 || !strings.Contains(result.New.Untried, "NetworkPolicies") {
 		t.Errorf("another policy allows egress, and the answer is %s, with a snapshot of %d bytes: %s", result.Answer, result.SnapshotBytes, result.New.Untried)

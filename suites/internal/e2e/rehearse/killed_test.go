@@ -11,7 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // victim is the environment variable that makes the test binary act as the process to be killed.
@@ -22,7 +22,7 @@ const victim = "VAULTPROOF_REHEARSAL_TO_KILL"
 func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 	vault := find(t)
 	if os.Getenv(victim) != "" {
-		_, err := rehearse.Rehearse(t.Context(), vault, rehearse.Options{To: runningVersion(t, vault), Timeout: time.Hour})
+		_, err := vaultcopy.Rehearse(t.Context(), vault, vaultcopy.Options{To: runningVersion(t, vault), Timeout: time.Hour})
 		t.Fatalf("it was not killed, and ended with %v", err)
 	}
 	process := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-kubeconfig", harness.Kubeconfig())

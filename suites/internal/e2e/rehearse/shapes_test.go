@@ -19,7 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 const anyPolicy = `path "none" { capabilities = ["read"] }`
@@ -55,11 +55,11 @@ func deploy(t *testing.T, s shape.Shape) (*shape.Vault, *target.Target) {
 }
 
 // requireGo runs a rehearsal that must end with GO.
-func requireGo(t *testing.T, vault *target.Target, opts rehearse.Options) *rehearse.Result {
+func requireGo(t *testing.T, vault *target.Target, opts vaultcopy.Options) *vaultcopy.Result {
 	t.Helper()
 	opts.Timeout = 20 * time.Minute
 	began := time.Now()
-	result, err := rehearse.Rehearse(t.Context(), vault, opts)
+	result, err := vaultcopy.Rehearse(t.Context(), vault, opts)
 	harness.Must(t, err)
 	t.Logf("the rehearsal took %s", time.Since(began).Round(time.Second))
 	if result.Answer != upgrade.Go {
@@ -74,7 +74,7 @@ func TestADrillWithAWSKMS(t *testing.T) {
 	harness.Must(t, err)
 	harness.Must(t, kindenv.Nodes(t).LoadImageArchive(t.Context(), archive))
 	_, vault := deploy(t, shape.Shape{Name: "rehearse-awskms", Replicas: 1, Unsealer: shape.AWSKMS})
-	result := requireGo(t, vault, rehearse.Options{Snapshot: kindenv.SaveSnapshot(t, vault), AllowSealAccess: true})
+	result := requireGo(t, vault, vaultcopy.Options{Snapshot: kindenv.SaveSnapshot(t, vault), AllowSealAccess: true})
 	if !result.Drill || result.Back.Open <= 0 || result.Backup.Taken.IsZero() || result.Compared["policies"] == 0 {
 		t.Errorf("got %+v, want a drill with the snapshot's age and the recovery time", result)
 	}
@@ -93,7 +93,7 @@ func upgradeFromABackup(t *testing.T, vault *target.Target, version, image strin
 	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
 		return root.Sys().PutPolicyWithContext(ctx, "later", anyPolicy)
 	}))
-	result := requireGo(t, vault, rehearse.Options{To: image, Snapshot: path})
+	result := requireGo(t, vault, vaultcopy.Options{To: image, Snapshot: path})
 	if result.Drill || result.To != version {
 		t.Errorf("got %+v, want an upgrade to %s", result, version)
 	}

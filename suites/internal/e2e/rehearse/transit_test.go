@@ -24,7 +24,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 var dataMiB = flag.Int("data-mib", 8, "size of the secrets in the Vault of TestTransitSeal")
@@ -32,8 +32,8 @@ var dataMiB = flag.Int("data-mib", 8, "size of the secrets in the Vault of TestT
 func TestTransitSeal(t *testing.T) {
 	version, image := newVersion(t)
 	deployed, vault := deploy(t, shape.Shape{Name: "rehearse-kms", Replicas: 1, Unsealer: shape.Transit})
-	opts := rehearse.Options{To: image, Timeout: 10 * time.Minute}
-	_, err := rehearse.Rehearse(t.Context(), vault, opts)
+	opts := vaultcopy.Options{To: image, Timeout: 10 * time.Minute}
+	_, err := vaultcopy.Rehearse(t.Context(), vault, opts)
 	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("--allow-seal-access")), "the copies need consent")
 	opts.AllowSealAccess = true
 
@@ -52,7 +52,7 @@ func TestTransitSeal(t *testing.T) {
 			copied.SetToken(deployed.Token)
 			return copied.Sys().DeletePolicyWithContext(ctx, "app")
 		}
-		result, err := rehearse.Rehearse(t.Context(), limited, opts)
+		result, err := vaultcopy.Rehearse(t.Context(), limited, opts)
 		harness.Must(t, err)
 		g.Expect(result.Answer).To(Equal(upgrade.No))
 		g.Expect(result.New.Refused).To(ConsistOf(HaveField("Where", ContainSubstring(`"app"`))))

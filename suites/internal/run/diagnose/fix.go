@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -120,7 +120,7 @@ func activeRoute(r Run, _ string) string {
 func selector(r Run, usual string) string {
 	for _, e := range r.Events {
 		if e.Kind == timeline.Selector {
-			return judge.SelectorFix(e)
+			return promisecheck.SelectorFix(e)
 		}
 	}
 	return usual
@@ -177,7 +177,7 @@ func unsealer(r Run, usual string) string {
 func rejoin(r Run, usual string) string {
 	for _, e := range slices.Backward(r.Events) {
 		if e.Kind == timeline.Seal && e.Detail == timeline.NotInitialized {
-			return cmp.Or(judge.RejoinFix(r.Events, e.Subject), usual)
+			return cmp.Or(promisecheck.RejoinFix(r.Events, e.Subject), usual)
 		}
 	}
 	return usual

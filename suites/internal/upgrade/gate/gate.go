@@ -20,8 +20,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // ErrNoCluster is returned by [Options.Find] if the user has not selected a cluster.
@@ -37,7 +37,7 @@ type Options struct {
 	// steps, and its Accepted file to all but the manifests.
 	Check upgrade.Options
 	// Rehearsal configures the rehearsal, except for its version and registry, which are those of Check.
-	Rehearsal rehearse.Options
+	Rehearsal vaultcopy.Options
 	// CheckOnly omits the rehearsal.
 	CheckOnly bool
 	// Kind, if set, runs the new manifests on the kind cluster. It requires Manifests.
@@ -78,9 +78,9 @@ func (r Result) copyFailoverPage(artifacts string) error {
 
 // steps are the operations that need a cluster.
 type steps struct {
-	preflight func(context.Context, *target.Target, rehearse.Options) error
+	preflight func(context.Context, *target.Target, vaultcopy.Options) error
 	check     func(context.Context, *target.Target, upgrade.Options) (*upgrade.Result, error)
-	rehearse  func(context.Context, *target.Target, rehearse.Options) (*rehearse.Result, error)
+	rehearse  func(context.Context, *target.Target, vaultcopy.Options) (*vaultcopy.Result, error)
 }
 
 // gate is a run in progress.
@@ -93,7 +93,7 @@ type gate struct {
 
 // Run evaluates a change without changing Vault. A step that fails is part of the result, so there is always a report.
 func Run(ctx context.Context, opts Options) Result {
-	return run(ctx, opts, steps{preflight, upgrade.Check, rehearse.Rehearse})
+	return run(ctx, opts, steps{preflight, upgrade.Check, vaultcopy.Rehearse})
 }
 
 func run(ctx context.Context, opts Options, s steps) Result {
@@ -149,7 +149,7 @@ var (
 // noResult records why a step has no result. A failure of the cluster does not replace the answer NO.
 func (g *gate) noResult(step report.Check, err error) {
 	step.Status, step.Reason = report.Inconclusive, upgrade.Why(err)
-	if (errors.Is(err, upgrade.ErrCluster) || errors.Is(err, rehearse.ErrCluster)) && !g.blocked() {
+	if (errors.Is(err, upgrade.ErrCluster) || errors.Is(err, vaultcopy.ErrCluster)) && !g.blocked() {
 		g.report.Broken = step.Reason
 		return
 	}

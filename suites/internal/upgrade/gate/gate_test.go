@@ -18,8 +18,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testaccepted"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 var sample = flag.String("sample", "", "write the report of TestSampleReport to this `DIR`")
@@ -27,7 +27,7 @@ var sample = flag.String("sample", "", "write the report of TestSampleReport to 
 // cluster returns the given results for the steps, and records which of them ran.
 type cluster struct {
 	checked                                      *upgrade.Result
-	rehearsed                                    *rehearse.Result
+	rehearsed                                    *vaultcopy.Result
 	findErr, preflightErr, checkErr, rehearseErr error
 	ran                                          []string
 	// rootErr is why the copies have no root token.
@@ -43,8 +43,8 @@ func healthy() *cluster {
 	}
 	return &cluster{
 		checked: &upgrade.Result{From: "1.21.4", To: "2.0.4", Image: "hashicorp/vault:2.0.4", Twin: &upgrade.TestPodResult{Version: "2.0.4"}},
-		rehearsed: &rehearse.Result{
-			From: "1.21.4", To: "2.0.4", Outage: 2.7, New: rehearse.Trial{Open: 12, Whole: 30}, Back: rehearse.Trial{Open: 11.5, Whole: 30},
+		rehearsed: &vaultcopy.Result{
+			From: "1.21.4", To: "2.0.4", Outage: 2.7, New: vaultcopy.Trial{Open: 12, Whole: 30}, Back: vaultcopy.Trial{Open: 11.5, Whole: 30},
 			Runbook: append([]runbook.Step{vault.Before()}, vault.Back()...),
 		},
 	}
@@ -58,7 +58,7 @@ func (c *cluster) gate(ctx context.Context, opts Options) Result {
 		return &target.Target{ClusterName: "staging", Namespace: "vault"}, c.findErr
 	}
 	return run(ctx, opts, steps{
-		preflight: func(_ context.Context, _ *target.Target, opts rehearse.Options) error {
+		preflight: func(_ context.Context, _ *target.Target, opts vaultcopy.Options) error {
 			c.ran = append(c.ran, "preflight")
 			c.countVerification(opts)
 			return c.preflightErr
@@ -67,7 +67,7 @@ func (c *cluster) gate(ctx context.Context, opts Options) Result {
 			c.ran = append(c.ran, "check "+opts.To)
 			return c.checked, c.checkErr
 		},
-		rehearse: func(_ context.Context, _ *target.Target, opts rehearse.Options) (*rehearse.Result, error) {
+		rehearse: func(_ context.Context, _ *target.Target, opts vaultcopy.Options) (*vaultcopy.Result, error) {
 			c.ran = append(c.ran, "rehearse "+opts.To)
 			c.countVerification(opts)
 			if c.rootErr != nil {
@@ -79,7 +79,7 @@ func (c *cluster) gate(ctx context.Context, opts Options) Result {
 	})
 }
 
-func (c *cluster) countVerification(opts rehearse.Options) {
+func (c *cluster) countVerification(opts vaultcopy.Options) {
 	if !opts.PermissionsVerified {
 		c.verifications++
 	}
@@ -99,7 +99,7 @@ func summary(t *testing.T, r Result) string {
 
 func TestOneVerdictForAllSteps(t *testing.T) {
 	const checked, rehearsed = "preflight, check 2.0.4", "preflight, check 2.0.4, rehearse 2.0.4"
-	denied, down := errors.New("permission denied"), fmt.Errorf("%w: no route", rehearse.ErrCluster)
+	denied, down := errors.New("permission denied"), fmt.Errorf("%w: no route", vaultcopy.ErrCluster)
 	broken := []upgrade.Hit{{Where: "GET kv/app", What: "403"}}
 	for name, c := range map[string]struct {
 		change    func(*cluster)
@@ -320,7 +320,7 @@ func TestSampleReport(t *testing.T) {
 	accepted := report.Acceptance{Check: "templated-wildcards", Owner: "platform", Reason: "this job is being retired", Until: "2099-03-31"}
 	result := vault.gate(t.Context(), Options{
 		Manifests: compared(t, chart(t, "1.21.4"), chart(t, "2.0.4")),
-		Check:     upgrade.Options{Acceptances: []report.Acceptance{accepted}}, Rehearsal: rehearse.Options{Kubeconfig: "/home/me/.kube/config"},
+		Check:     upgrade.Options{Acceptances: []report.Acceptance{accepted}}, Rehearsal: vaultcopy.Options{Kubeconfig: "/home/me/.kube/config"},
 	})
 	artifacts := *sample
 	if artifacts == "" {

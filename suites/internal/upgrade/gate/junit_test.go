@@ -11,7 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 func TestEachFindingIsInTheJUnitFileOfOneStep(t *testing.T) {
@@ -27,7 +27,7 @@ func TestEachFindingIsInTheJUnitFileOfOneStep(t *testing.T) {
 		"a request breaks":         {func(c *cluster) { c.rehearsed.New.Refused = broken }, 0, 1},
 		"the rehearsal cannot run": {func(c *cluster) { c.preflightErr = errors.New("denied") }, 0, 1},
 		"no Vault is found":        {func(c *cluster) { c.findErr = errors.New("no Vault") }, 1, noFile},
-		"the cluster fails":        {func(c *cluster) { c.rehearseErr = rehearse.ErrCluster }, 1, noFile},
+		"the cluster fails":        {func(c *cluster) { c.rehearseErr = vaultcopy.ErrCluster }, 1, noFile},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, vault, artifacts := NewWithT(t), healthy(), t.TempDir()

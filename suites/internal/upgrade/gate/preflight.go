@@ -6,12 +6,12 @@ import (
 	"fmt"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // preflight reports in a few requests why a rehearsal cannot succeed. It names the missing permissions in Kubernetes
 // and in Vault together, so that one change grants them all.
-func preflight(ctx context.Context, vault *target.Target, opts rehearse.Options) error {
+func preflight(ctx context.Context, vault *target.Target, opts vaultcopy.Options) error {
 	const omit = "omit it with --check-only (CheckOnly in Go)"
 	traits, err := vault.Traits(ctx)
 	switch {
@@ -28,7 +28,7 @@ func preflight(ctx context.Context, vault *target.Target, opts rehearse.Options)
 		{Verb: "create", Resource: "namespaces"},
 		{Verb: "delete", Resource: "namespaces"},
 	})
-	inVault := rehearse.VerifyPermissions(ctx, vault, opts)
+	inVault := vaultcopy.VerifyPermissions(ctx, vault, opts)
 	if inKubernetes != nil && inVault != nil {
 		return fmt.Errorf("%w; %w", inKubernetes, inVault)
 	}

@@ -1,0 +1,130 @@
+// Package drill implements `vaultproof drill`: it finds a backup, has package vaultcopy restore it into an isolated copy,
+// and writes the report.
+package drill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
+)
+
+// DefaultMaxAge lets a daily backup be late, but not stop.
+const DefaultMaxAge = 48 * time.Hour
+
+// ErrNeedsCluster means that a drill cannot run from manifests.
+var ErrNeedsCluster = errors.New("this Vault is auto-unsealed, and kind cannot reach its key service, so the drill needs " +
+	"the cluster: replace --manifests with --context NAME --allow-seal-access")
+
+// Options configure a drill.
+type Options struct {
+	// Backup is a file, a gs:// or s3:// prefix, or - for standard input. Empty means the hardened stack's snapshots.
+	Backup string
+	// Disposable means that the Vault is on the kind cluster, where a stack without backups supplies a new snapshot.
+	Disposable bool
+	// Rehearsal configures the copy. Its MaxAge defaults to backup.maxAge of the target file, and then to DefaultMaxAge.
+	Rehearsal vaultcopy.Options
+}
+
+// drill is a drill in progress.
+type drill struct {
+	Options
+	started time.Time
+	about   report.Target
+	// limits are what the drill does not check, in addition to the rehearsal's.
+	limits []string
+	// notes name the objects that were passed over.
+	notes []string
+}
+
+// InCluster restores the backup next to the running Vault, which it does not change. A step that fails is part of the
+// report. cluster has the names of the cluster and the context.
+func InCluster(ctx context.Context, opts Options, cluster report.Target, find func(context.Context) (*target.Target, error)) *report.Report {
+	d := &drill{Options: opts, started: time.Now(), about: cluster}
+	t, err := find(ctx)
+	if err != nil {
+		return d.report(ctx, nil, fmt.Errorf("%w: %w", vaultcopy.ErrCluster, err))
+	}
+	d.describe(ctx, t)
+	d.Rehearsal.MaxAge = cmp.Or(d.Rehearsal.MaxAge, t.Backup().MaxAge.Or(DefaultMaxAge))
+	d.Rehearsal.Archive, err = d.fetch(ctx, t)
+	if err != nil {
+		return d.report(ctx, nil, err)
+	}
+	defer d.Rehearsal.Archive.Close()
+	result, err := vaultcopy.Rehearse(ctx, t, d.Rehearsal)
+	return d.report(ctx, result, err)
+}
+
+// FromManifests is InCluster without the original Vault. deploy runs an empty Vault in a sandbox while it calls use. It
+// is not called if the backup and the keys decide the answer.
+func FromManifests(ctx context.Context, opts Options, about report.Target, deploy func(use func(*target.Target)) error) *report.Report {
+	d := &drill{Options: opts, started: time.Now(), about: about}
+	d.Rehearsal.MaxAge, d.Rehearsal.InSandbox = cmp.Or(d.Rehearsal.MaxAge, DefaultMaxAge), true
+	archive, err := d.fetch(ctx, nil)
+	if err != nil {
+		return d.report(ctx, nil, err)
+	}
+	defer archive.Close()
+	if archive.AutoUnseals() {
+		return d.report(ctx, nil, ErrNeedsCluster)
+	}
+	d.Rehearsal.Archive = archive
+	result := vaultcopy.Precheck(ctx, d.Rehearsal)
+	if result != nil {
+		return d.report(ctx, result, nil)
+	}
+	d.limits = append(d.limits, "what differs on kind, such as your nodes, volumes and unsealer, and the time to create a cluster")
+	deployErr := deploy(func(t *target.Target) {
+		d.describe(ctx, t)
+		result, err = vaultcopy.Rehearse(ctx, t, d.Rehearsal)
+	})
+	return d.report(ctx, result, cmp.Or(err, deployErr))
+}
+
+func (d *drill) describe(ctx context.Context, t *target.Target) {
+	about, _ := upgrade.About(ctx, t) // the rehearsal reports why Vault does not respond
+	about.Context = d.about.Context
+	d.about = about
+}
+
+// report converts a result, or the error that prevented one.
+func (d *drill) report(ctx context.Context, result *vaultcopy.Result, err error) *report.Report {
+	r := &report.Report{Upgrade: &report.Upgrade{From: d.about.VaultVersion}, Drill: &report.Drill{Backup: d.Backup}}
+	switch {
+	case result != nil:
+		r = result.Summary()
+		r.Upgrade.NotChecked = append(d.limits, r.Upgrade.NotChecked...)
+	case errors.Is(err, vaultcopy.ErrCluster) && ctx.Err() == nil:
+		r.Broken = upgrade.Why(err)
+	default:
+		r.Checks = []report.Check{upgrade.Proof(vaultcopy.DrillID, "the drill produces a result", nil, upgrade.Why(err))}
+	}
+	if result == nil && ctx.Err() != nil {
+		r.Interrupted = context.Cause(ctx).Error()
+	}
+	r.Remarks = append(d.notes, r.Remarks...)
+	r.RunID, r.Profile, r.Target = vaultcopy.DrillRunID(d.started), vaultcopy.DrillProfile, d.about
+	r.Started, r.Ended, r.Drill.FromManifests = d.started, time.Now(), d.Rehearsal.InSandbox
+	report.Judge(r, nil)
+	return r
+}
+
+// Err returns nil if a drill has passed, and otherwise its last line.
+func Err(r *report.Report) error {
+	switch {
+	case r.Verdict == report.Certified:
+		return nil
+	case r.Drill.KeysRejected:
+		return errors.New("the keys do not unseal the backup: see what failed")
+	case r.Verdict == report.NotCertified:
+		return errors.New("the backup has failed the drill: see what failed")
+	}
+	return errors.New("cannot determine whether Vault can be recovered from the backup: see the reason")
+}
