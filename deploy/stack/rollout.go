@@ -40,7 +40,7 @@ type applier interface {
 // replacePods updates the pods one at a time: an unavailable pod, then the standbys, and the active pod last, so that
 // the leader changes once. The controller starts with the highest ordinal, which can change the leader three times.
 // With the Parallel pod management that the stack requires, it also ignores the readiness of lower ordinals, so two of
-// three pods could be down. If they already are, quorum is lost, and the controller's new pods may restore it.
+// three pods could be down. If they already are, quorum is lost, and they are replaced together.
 func replacePods(ctx context.Context, faults *fault.Env, cluster applier, objects kube.Objects, timeout time.Duration) error {
 	client, next := faults.Client, objects.Find("StatefulSet", statefulSetName)
 	rolls, err := replacesPods(ctx, client, cluster, next)
@@ -165,9 +165,10 @@ func (r *rollout) observe(ctx context.Context) error {
 	return nil
 }
 
-// repair returns nil if the controller may replace all pods. Otherwise it replaces only those that are down, which may
-// restore the quorum.
-func (r *rollout) repair(ctx context.Context, decide func(corev1.Pod) (fault.Permit, error)) (refusal error) {
+// repair replaces the pods that are down, which may restore the quorum. The controller would wait for its first new pod
+// to be ready, which that pod cannot be without a peer. repair returns nil if the controller may replace the others.
+func (r *rollout) repair(ctx context.Context, decide func(corev1.Pod) (fault.Permit, error)) error {
+	var refusal error
 	permits := map[string]fault.Permit{}
 	for _, pod := range r.outdated {
 		permit, err := decide(pod)
@@ -176,12 +177,23 @@ func (r *rollout) repair(ctx context.Context, decide func(corev1.Pod) (fault.Per
 		}
 		refusal = cmp.Or(refusal, err)
 	}
+	failures := []error{refusal}
 	for _, pod := range r.outdated {
-		if permit, ok := permits[pod.Name]; ok && refusal != nil && slices.Contains(r.down, pod.Name) {
-			refusal = errors.Join(refusal, permit.Delete(ctx, &pod))
+		permit, permitted := permits[pod.Name]
+		if !permitted || !slices.Contains(r.down, pod.Name) {
+			continue
+		}
+		slog.Info("replacing a pod to restore the quorum", "pod", pod.Name)
+		err := kube.IgnoreReplaced(permit.Delete(ctx, &pod))
+		if apierrors.IsForbidden(err) && refusal == nil {
+			slog.Warn("no permission to delete pods, so Kubernetes replaces them, which may not restore the quorum")
+			break
+		}
+		if err != nil {
+			failures = append(failures, fmt.Errorf("replacing pod %s/%s: %w", r.namespace, pod.Name, err))
 		}
 	}
-	return refusal
+	return errors.Join(failures...)
 }
 
 // withOnDeleteStrategy returns the objects with the StatefulSet's update strategy set to OnDelete.

@@ -107,7 +107,7 @@ func TestUnavailablePodIsReplacedFirstAndActivePodLast(t *testing.T) {
 	}{
 		"all are ready":                 {newImage, nil, "vault-1 vault-0 vault-2"},
 		"the active pod is down":        {newImage, []string{"vault-2"}, "vault-2 vault-1 vault-0"},
-		"quorum is already lost":        {newImage, []string{"vault-0", "vault-1"}, ""},
+		"quorum is already lost":        {newImage, []string{"vault-0", "vault-1"}, "vault-1 vault-0"},
 		"nothing is replaced":           {other, []string{"vault-0"}, ""},
 		"vault-0 is down":               {newImage, []string{"vault-0"}, "vault-0 vault-1 vault-2"},
 		"vault-1 is down":               {newImage, []string{"vault-1"}, "vault-1 vault-0 vault-2"},
@@ -120,7 +120,7 @@ func TestUnavailablePodIsReplacedFirstAndActivePodLast(t *testing.T) {
 			if err := replacePods(t.Context(), r.faults(), r, objects, 0); err != nil || r.deleted() != c.want {
 				t.Errorf("%s: deleted %q, want %q (%v)", name, r.deleted(), c.want, err)
 			}
-			if took := time.Since(start); (c.want == "" || c.down == nil) != (took == 0) || took > restartGrace+readyPoll {
+			if took := time.Since(start); (c.want == "" || len(c.down) != 1) != (took == 0) || took > restartGrace+readyPoll {
 				t.Errorf("%s: decided after %s", name, took)
 			}
 		})
@@ -206,12 +206,15 @@ func TestAFirstDeploymentReplacesNothing(t *testing.T) {
 }
 
 func TestControllerReplacesThePodsWithoutPermissionToDelete(t *testing.T) {
-	r := rolling(t, newImage)
-	r.PrependReactor("delete", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
-		return true, nil, apierrors.NewForbidden(corev1.Resource("pods"), "vault-1", errors.New("denied"))
-	})
-	if err := replacePods(t.Context(), r.faults(), r, rendered(t), 0); err != nil {
-		t.Error(err)
+	for _, down := range [][]string{nil, {"vault-0", "vault-1"}} {
+		r := rolling(t, newImage, down...)
+		r.PrependReactor("delete", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+			return true, nil, apierrors.NewForbidden(corev1.Resource("pods"), "vault-1", errors.New("denied"))
+		})
+		err := replacePods(t.Context(), r.faults(), r, rendered(t), 0)
+		if err != nil {
+			t.Errorf("with %v down: %v", down, err)
+		}
 	}
 }
 
@@ -226,7 +229,7 @@ func TestHaltStopsADeploymentButNotARepair(t *testing.T) {
 		"healthy":         {nil, "", 0, fault.ErrStopped},
 		"one pod is down": {[]string{"vault-0"}, "vault-0", 1, fault.ErrStopped},
 		"two are down":    {[]string{"vault-0", "vault-1"}, "vault-1 vault-0", 1, fault.ErrStopped},
-		"all are down":    {[]string{"vault-0", "vault-1", "vault-2"}, "", 1, nil},
+		"all are down":    {[]string{"vault-0", "vault-1", "vault-2"}, "vault-2 vault-1 vault-0", 1, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := rolling(t, newImage, c.down...)
