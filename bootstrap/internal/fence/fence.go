@@ -34,10 +34,9 @@ const (
 	// grace is how long Vault must have been active before its own missing label is repaired,
 	// because Vault's registration sets it first. With a registrar there is no such wait.
 	grace = time.Second
-	// peerDelay is how long after activation the fence clears other pods' labels, so that the local label changes
-	// first. If two pods change in quick succession, the EndpointSlice controller has not yet observed its first
-	// update, considers its cache stale, and delays the Service by a second (kubernetes,
-	// pkg/controller/endpointslice, defaultSyncBackOff).
+	// peerDelay is how long after the local pod's label the fence clears those of other pods. If two pods change in
+	// quick succession, the EndpointSlice controller has not yet observed its first update, considers its cache stale,
+	// and delays the Service by a second (kubernetes, pkg/controller/endpointslice, defaultSyncBackOff).
 	peerDelay = 100 * time.Millisecond
 	// successorWait is how long a pod keeps its label after a step-down, unless its successor clears it sooner. It
 	// covers an election, which takes up to four seconds if it needs two rounds.
@@ -100,6 +99,7 @@ type Fence struct {
 	// Accessed only by Run's goroutine.
 	leading          bool       // the local Vault reported active in the last round
 	activeSince      time.Time  // first of the consecutive rounds that found it active
+	labeledAt        time.Time  // the last write of the local label, by Vault or the fence
 	solo             soloStreak // the streak that includes the last round
 	wroteOwn         bool       // the previous round set the local label, so this one verifies it
 	failures         int        // consecutive failed rounds

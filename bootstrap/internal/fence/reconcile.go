@@ -97,7 +97,7 @@ func (f *Fence) wrong(pods map[string]seen, desired map[string]string, verify bo
 		if _, known := f.wrongSince[name]; !known {
 			f.wrongSince[name] = time.Now()
 		}
-		if left := f.waits(name, want, verify) - time.Since(f.activeSince); left > 0 {
+		if left := time.Until(f.due(name, want, verify)); left > 0 {
 			wait = min(wait, left)
 			continue
 		}
@@ -106,18 +106,23 @@ func (f *Fence) wrong(pods map[string]seen, desired map[string]string, verify bo
 		}
 		wrong = append(wrong, change{s.pod, map[string]string{Label: want}})
 	}
+	// Concurrent writes can arrive in either order, and leave the Service without an endpoint.
+	own := slices.IndexFunc(wrong, func(c change) bool { return c.pod.Name == f.o.Pod })
+	if own >= 0 {
+		return []change{wrong[own]}, wait
+	}
 	return wrong, wait
 }
 
-// waits returns how long the local Vault must have been active before a pod's label is written.
-func (f *Fence) waits(name, want string, verify bool) time.Duration {
+// due returns the earliest time at which a pod's label is written.
+func (f *Fence) due(name, want string, verify bool) time.Time {
 	switch {
 	case name != f.o.Pod:
-		return peerDelay
+		return f.labeledAt.Add(peerDelay)
 	case want == "true" && f.o.Registration == nil && !verify:
-		return grace
+		return f.activeSince.Add(grace)
 	}
-	return 0
+	return time.Time{}
 }
 
 // right reports whether the label has the desired value. A missing label counts as false, except on the local pod
@@ -133,6 +138,7 @@ func (f *Fence) right(p kube.Pod, want string) bool {
 func (f *Fence) lead(active bool) {
 	if active && !f.leading {
 		f.activeSince = time.Now()
+		f.labeledAt = f.activeSince // without a registrar, Vault has just labeled its pod
 	}
 	if !active {
 		f.solo = soloStreak{}
@@ -234,7 +240,7 @@ func (f *Fence) repair(ctx context.Context, wrong []change, e evidence, r *resul
 		to, active := c.to[Label]
 		if c.pod.Name == f.o.Pod && active {
 			// Recheck immediately: after a lost response the write may or may not have happened.
-			f.wroteOwn, r.again = true, 0
+			f.wroteOwn, f.labeledAt, r.again = true, time.Now(), 0
 		}
 		switch {
 		case errs[i] != nil:

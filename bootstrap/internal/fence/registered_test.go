@@ -89,6 +89,29 @@ func TestTrueWithoutOnePeer(t *testing.T) {
 	})
 }
 
+// If the former leader's label went first, the Service would have no endpoint for a second.
+func TestLateMajorityKeepsTheOrderOfTheLabels(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.put("vault-0", "true")
+		newlyElected(w)
+		peersName := func(leader string) {
+			w.set("vault-0", func(v *fakeVault) { v.names = leader })
+			w.set("vault-2", func(v *fakeVault) { v.names = leader })
+		}
+		peersName("")
+		w.set("vault-1", func(v *fakeVault) { v.hung, v.active = false, true })
+		time.Sleep(3 * peerDelay)
+		peersName("vault-1")
+		time.Sleep(longEnough)
+		if got, want := w.wrote(), []string{"vault-1: vault-1=true", "vault-1: vault-0=false"}; !slices.Equal(got, want) {
+			t.Fatalf("wrote %q; want %q", got, want)
+		}
+		if when := w.wroteWhen(); when[1].Sub(when[0]) < peerDelay {
+			t.Errorf("wrote the labels %s apart; want at least %s", when[1].Sub(when[0]), peerDelay)
+		}
+	})
+}
+
 // With peers, the local Vault's claim is not enough.
 func TestTrueRequiresMajority(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
