@@ -198,8 +198,8 @@ func crash(t *testing.T, p *pod, binary, moment string) {
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
 	defer cancel()
 	err := p.process(ctx, binary, "-failpoints", moment).Run()
-	var exit *exec.ExitError
-	if !errors.As(err, &exit) || ctx.Err() != nil || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	if !ok || ctx.Err() != nil || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 		t.Fatalf("the sidecar never came to the moment %q: %v", moment, err)
 	}
 }

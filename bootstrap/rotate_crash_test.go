@@ -23,8 +23,8 @@ func (r *rotationRig) crashAt(t *testing.T, binary, moment string) {
 	// A restart discards Vault's part of the rotation, so the last repeat follows without one.
 	for _, restart := range []bool{true, true, false} {
 		err := r.run(binary, "-failpoints", moment)
-		var exit *exec.ExitError
-		if !errors.As(err, &exit) || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+		exit, ok := errors.AsType[*exec.ExitError](err)
+		if !ok || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 			t.Fatalf("the rotation did not reach %s: %v", moment, err)
 		}
 		if restart {

@@ -68,8 +68,8 @@ func restore(c *api.Client) error {
 
 // allowed treats a 404 as success: this Vault has no Raft storage, and returns 404 to authorized callers.
 func allowed(err error) error {
-	var answer *api.ResponseError
-	if errors.As(err, &answer) && answer.StatusCode == http.StatusNotFound {
+	answer, ok := errors.AsType[*api.ResponseError](err)
+	if ok && answer.StatusCode == http.StatusNotFound {
 		return nil
 	}
 	return err
@@ -268,8 +268,8 @@ func TestMatrix(t *testing.T) {
 
 // refused reports a 403, or the 400 for creating a token with more privileges than its parent.
 func refused(err error) bool {
-	var answer *api.ResponseError
-	return errors.As(err, &answer) && (answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusBadRequest)
+	answer, ok := errors.AsType[*api.ResponseError](err)
+	return ok && (answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusBadRequest)
 }
 
 var must = testutil.Must

@@ -48,7 +48,7 @@ func (c Contents) Spare() string {
 func (c *Client) Inventory(ctx context.Context, namespace string) (Contents, error) {
 	var all Contents
 	lists, err := c.discovery.ServerPreferredNamespacedResources()
-	if failed := (*discovery.ErrGroupDiscoveryFailed)(nil); errors.As(err, &failed) { // for example, the metrics server is down
+	if failed, ok := errors.AsType[*discovery.ErrGroupDiscoveryFailed](err); ok { // for example, the metrics server is down
 		for group := range failed.Groups {
 			all.Unseen = append(all.Unseen, group.String())
 		}

@@ -104,7 +104,7 @@ func (a *requester) once(ctx context.Context, pod, path string) (code int, next 
 		return 0, nil, fmt.Errorf("building the request: %w", err)
 	}
 	response, err := client.CloneConfig().HttpClient.Do(request)
-	if elsewhere := (*target.RedirectError)(nil); errors.As(err, &elsewhere) {
+	if elsewhere, ok := errors.AsType[*target.RedirectError](err); ok {
 		return elsewhere.Code, elsewhere.URL, nil
 	}
 	if err != nil {

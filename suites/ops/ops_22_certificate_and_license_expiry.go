@@ -79,7 +79,7 @@ var _ = conformance.Assert(ops22, conformance.Conformance, func(ctx ginkgo.SpecC
 			break // TLS-05 reports this
 		}
 		chain, err := chainOf(ctx, r.Target, p.Name)
-		if rejected := (*tls.CertificateVerificationError)(nil); errors.As(err, &rejected) {
+		if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 			chain = rejected.UnverifiedCertificates // it may have been rejected because it has expired
 		}
 		chains, readErrors = append(chains, servedChain{p.Name, chain}), append(readErrors, err)

@@ -106,8 +106,8 @@ func isRefused(err error) bool {
 }
 
 func isTimeout(err error) bool {
-	var failure net.Error
-	return errors.As(err, &failure) && failure.Timeout()
+	failure, ok := errors.AsType[net.Error](err)
+	return ok && failure.Timeout()
 }
 
 // unreachable is the error for a connection that failed or timed out, as opposed to a rejected handshake.
@@ -179,6 +179,6 @@ func fingerprint(cert *x509.Certificate) string {
 
 // isUnreachable distinguishes a failed connection from a rejected handshake.
 func isUnreachable(err error) bool {
-	var u *unreachable
-	return errors.As(err, &u)
+	_, ok := errors.AsType[*unreachable](err)
+	return ok
 }

@@ -115,8 +115,8 @@ func TestNewKeysAreFetchedImmediately(t *testing.T) {
 // If enough keys are certainly missing, the error is TooFewError, whatever the other keys' errors are.
 func TestTooFewWhileKeyStoreFlaps(t *testing.T) {
 	_, _, err := open(t, newSealedVault(), &source{fails: map[int]error{0: custody.ErrNotFound, 1: custody.ErrNotFound, 2: custody.ErrNotFound, 3: custody.ErrUnavailable, 4: custody.ErrUnavailable}}, vault.Seal{})
-	var few *TooFewError
-	if !errors.As(err, &few) || len(few.Missing) != 3 {
+	few, ok := errors.AsType[*TooFewError](err)
+	if !ok || len(few.Missing) != 3 {
 		t.Errorf("error %v; want it to name the three shares that are gone", err)
 	}
 }

@@ -164,8 +164,8 @@ func TestOpenWithAMalformedKey(t *testing.T) {
 
 func TestOpenTooFew(t *testing.T) {
 	_, _, err := open(t, newSealedVault(), &source{fails: map[int]error{0: custody.ErrNotFound, 2: custody.ErrNotFound, 4: custody.ErrNotFound}}, vault.Seal{})
-	var few *TooFewError
-	if !errors.As(err, &few) || !slices.Equal(few.Missing, []string{"share-0", "share-2", "share-4"}) {
+	few, ok := errors.AsType[*TooFewError](err)
+	if !ok || !slices.Equal(few.Missing, []string{"share-0", "share-2", "share-4"}) {
 		t.Errorf("error %v; want one that names the three shares", err)
 	}
 }

@@ -247,7 +247,7 @@ func (s *Sidecar) provisioned(r provision.Result, err error) error {
 	f.Provision = trouble("failing", err)
 	if err != nil {
 		s.incomplete = s.incomplete || errors.Is(err, provision.ErrDead)
-		if failed := (*keys.Failure)(nil); errors.As(err, &failed) {
+		if failed, ok := errors.AsType[*keys.Failure](err); ok {
 			s.count(failed)
 		}
 		return err

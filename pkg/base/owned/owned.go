@@ -50,8 +50,8 @@ func Split(err error) (kept []*Kept, failed error) {
 
 // IsKept reports whether err contains a [Kept].
 func IsKept(err error) bool {
-	var kept *Kept
-	return errors.As(err, &kept)
+	_, ok := errors.AsType[*Kept](err)
+	return ok
 }
 
 // Warn logs each object that was kept, and returns the other errors. It is for cleanups, which do not fail because an

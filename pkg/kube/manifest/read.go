@@ -191,7 +191,7 @@ func (r *reader) directoryEntry(root, path string) error {
 	}
 	r.lines = nil
 	err := r.file(path)
-	if other := (noObjects{}); errors.As(err, &other) {
+	if other, ok := errors.AsType[noObjects](err); ok {
 		if r.values && other.values != nil {
 			var o Object
 			o, err = r.valuesFile(other.values)

@@ -117,8 +117,8 @@ func benchCommand(b *testing.B, name string, args ...string) {
 		cmd := exec.Command(name, args...)
 		cmd.Env = append(os.Environ(), "LC_ALL=C")
 		out, err := cmd.CombinedOutput()
-		var exit *exec.ExitError
-		if !errors.As(err, &exit) || exit.ExitCode() != 1 {
+		exit, ok := errors.AsType[*exec.ExitError](err)
+		if !ok || exit.ExitCode() != 1 {
 			b.Fatalf("%s: %v: %s", name, err, out)
 		}
 		used += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()

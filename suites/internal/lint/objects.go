@@ -140,8 +140,8 @@ func invalid(o manifest.Object, err error) error {
 			return fmt.Errorf("%s:%d: %s of %s %s", o.File, o.FieldLine(path...), strings.Join(path, "."), o, problem)
 		}
 	}
-	var mismatch *json.UnmarshalTypeError
-	if !errors.As(err, &mismatch) || mismatch.Field == "" {
+	mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok || mismatch.Field == "" {
 		return fmt.Errorf("%s: %s has an invalid value, such as a date: run kubectl --context CONTEXT apply --dry-run=server to find it", o.Position(), o)
 	}
 	want := "a mapping"

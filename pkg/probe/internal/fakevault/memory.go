@@ -77,8 +77,8 @@ func (c deferredDeadlineConn) SetReadDeadline(t time.Time) error {
 // then carry only one request.
 func (c deferredDeadlineConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() {
+	timeout, ok := errors.AsType[net.Error](err)
+	if ok && timeout.Timeout() {
 		err = os.ErrDeadlineExceeded
 	}
 	return n, err

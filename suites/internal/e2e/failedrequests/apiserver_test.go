@@ -109,7 +109,7 @@ func (c *cluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", runtime.ContentTypeJSON)
-	if status := (*apierrors.StatusError)(nil); errors.As(err, &status) {
+	if status, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		status.ErrStatus.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}
 		w.WriteHeader(int(status.ErrStatus.Code))
 		body = must(json.Marshal(status.ErrStatus))

@@ -116,8 +116,8 @@ func Get(ctx context.Context, t *target.Target, pod string, port int, path strin
 // re-executes itself to clear keys from its memory, as it does after CheckKeys.
 func despiteReexec(ctx context.Context, request func() error) error {
 	err := request()
-	var failed *url.Error
-	if !errors.As(err, &failed) || failed.Timeout() {
+	failed, ok := errors.AsType[*url.Error](err)
+	if !ok || failed.Timeout() {
 		return err
 	}
 	interrupted := timeline.Sleep(ctx, reexecDuration)

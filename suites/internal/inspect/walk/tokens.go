@@ -110,8 +110,8 @@ func LookupTokens(ctx context.Context, c *api.Client, random *rand.Rand, accesso
 // tokenGone reports whether a lookup failed because the token has expired or was revoked. Vault returns 403 both for
 // that and for a missing permission, so only the message distinguishes them.
 func tokenGone(err error) bool {
-	var response *api.ResponseError
-	if !errors.As(err, &response) {
+	response, ok := errors.AsType[*api.ResponseError](err)
+	if !ok {
 		return false
 	}
 	message := strings.Join(response.Errors, " ")
