@@ -32,7 +32,7 @@ func checkPreconditions(ctx context.Context, r *conformance.Case) ([]target.PodS
 		return nil, r.Skip("Vault has no standby")
 	}
 	if err := standby.Connected(ctx, r.Target, states); err != nil {
-		if lost, ok := errors.AsType[*standby.Lost](err); ok {
+		if _, ok := errors.AsType[*standby.Lost](err); ok {
 			return nil, fmt.Errorf("%w; no pod was restarted", err)
 		}
 		return nil, r.ObservationError(err)

@@ -30,8 +30,8 @@ type shortage struct {
 // note records a shortage. Other failures are retried immediately.
 func (o *Opener) note(err error, failed map[int]error, now time.Time) {
 	o.short = nil
-	few, ok := errors.AsType[*TooFewError](err)
-	if !ok && !errors.Is(err, custody.ErrQuota) {
+	_, tooFew := errors.AsType[*TooFewError](err)
+	if !tooFew && !errors.Is(err, custody.ErrQuota) {
 		return
 	}
 	s := &shortage{err: err, next: now.Add(keyPollInterval)}
