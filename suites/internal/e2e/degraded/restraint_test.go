@@ -4,6 +4,7 @@ package degraded
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
@@ -21,6 +23,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 
@@ -34,8 +37,6 @@ func TestNoNeedlessFailover(t *testing.T) {
 		"standby-stalled-disk": onStandby(degraded.StalledDisk),
 		"standby-packet-loss":  onStandby(degraded.PacketLoss),
 		"one-broken-link":      breakLinkToStandby,
-		// Stopping the active Vault would cost the quorum, although the standby's sidecar responds and its pod is Ready.
-		"frozen-standby": vaulttest.Overlap(freezeStandby, vaulttest.StallActiveDisk),
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
@@ -44,6 +45,38 @@ func TestNoNeedlessFailover(t *testing.T) {
 			g.Expect(result).To(vaulttest.KeepPromises(report.Writes))
 		})
 	}
+	t.Run("frozen-standby", func(t *testing.T) { testFrozenStandby(t, vault) })
+}
+
+// Stopping the active Vault would cost the quorum, although the standby's sidecar responds and its pod is Ready. Two of
+// three voters are out, so Raft itself may hold an election as they return. The test therefore asks the sidecar.
+func testFrozenStandby(t *testing.T, vault *vaulttest.Vault) {
+	g := NewWithT(t)
+	var before faulttest.State
+	stall := func(now faulttest.State) (fault.Fault, error) {
+		before = now
+		return vaulttest.StallActiveDisk(now)
+	}
+	leadership := func(ctx context.Context) (status.Leadership, error) {
+		var reported struct{ Leadership status.Leadership }
+		body, err := sidecar.Get(ctx, before.Vault, before.Active.Pod.Name, statusPort, "/status")
+		if err == nil {
+			err = json.Unmarshal(body, &reported)
+		}
+		return reported.Leadership, err
+	}
+	var whyItStays string
+	awaitDiagnosis := func(ctx context.Context) {
+		for ; whyItStays == "" && ctx.Err() == nil; time.Sleep(time.Second) {
+			reported, _ := leadership(ctx) // the next request follows in a second
+			whyItStays = reported.Degraded
+		}
+	}
+	scenario := vaulttest.Scenario{Fault: vaulttest.Overlap(freezeStandby, stall), Hold: shortHold(), During: awaitDiagnosis}
+	result := vault.Run(t, scenario, nil)
+	g.Expect(whyItStays).NotTo(BeEmpty(), "the sidecar must notice the stalled disk")
+	g.Eventually(leadership, "5s").WithContext(t.Context()).Should(HaveField("MovedAt", BeTemporally("<", result.At)))
+	g.Expect(result).To(vaulttest.KeepPromises(report.Writes))
 }
 
 // standbys returns the pods that are not active, except for one.
