@@ -32,6 +32,14 @@ var ops26 = conformance.Check{
   leader_api_addr     = "https://vault-0.vault-internal:8200"
   leader_ca_cert_file = "/vault/userconfig/vault-tls/ca.crt"
 }
+retry_join {
+  leader_api_addr     = "https://vault-1.vault-internal:8200"
+  leader_ca_cert_file = "/vault/userconfig/vault-tls/ca.crt"
+}
+retry_join {
+  leader_api_addr     = "https://vault-2.vault-internal:8200"
+  leader_ca_cert_file = "/vault/userconfig/vault-tls/ca.crt"
+}
 `,
 	},
 }

@@ -10,7 +10,7 @@ import (
 func TestAutoJoinNeedsThePermissionToListPods(t *testing.T) {
 	g := NewWithT(t)
 	findings := func(arguments string, edits ...string) []Finding {
-		edits = append(edits, `leader_api_addr = "https://vault-0.vault-internal:8200"`,
+		edits = append(edits, joinLeader,
 			`auto_join = "provider=k8s `+arguments+`" leader_tls_servername = "vault"`)
 		all := run(t, edited(t, edits...), Options{}).Findings
 		return slices.DeleteFunc(all, func(f Finding) bool { return f.Check != "ISO-07" })

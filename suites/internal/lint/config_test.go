@@ -9,7 +9,7 @@ import (
 const (
 	raftStorage = `storage "raft" {`
 	raftPath    = `path = "/vault/data"`
-	joinLeader  = `leader_api_addr = "https://vault-0.vault-internal:8200"`
+	joinLeader  = `leader_api_addr = "https://vault-internal:8200"`
 	peerAddress = "https://$(VAULT_K8S_POD_NAME).vault-internal:8201"
 	dataMount   = "{name: data, mountPath: /vault/data}"
 	podVolumes  = "      volumes:\n"
@@ -57,8 +57,9 @@ service_registration "kubernetes" {}
 	return append(initScript("config", start+rest), "{name: config, configMap: {name: vault-config}}", "{name: config, emptyDir: {}}")
 }
 
+// withCertificate adds a Certificate for names, and for the address in retry_join.
 func withCertificate(names string) []string {
-	return []string{"", "{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: server}, spec: {secretName: vault-tls, commonName: vault.example.com, ipAddresses: [127.0.0.1], dnsNames: [" + names + "]}}"}
+	return []string{"", "{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: server}, spec: {secretName: vault-tls, commonName: vault.example.com, ipAddresses: [127.0.0.1], dnsNames: [vault-internal, " + names + "]}}"}
 }
 
 func fieldEnv(name, field string) []string {
@@ -173,7 +174,7 @@ func TestConfigurationDefects(t *testing.T) {
 
 func TestSoundConfigurations(t *testing.T) {
 	const oneLine = `{"disable_mlock": true, "listener": {"tcp": {"address": "[::]:8200", "tls_cert_file": "/vault/tls/tls.crt", "tls_key_file": "/vault/tls/tls.key"}}, ` +
-		`"storage": {"raft": {"path": "/vault/data", "performance_multiplier": 1, "retry_join": [{"leader_api_addr": "https://vault-0.vault-internal:8200"}]}}, "seal": {"awskms": {}}, "service_registration": {"kubernetes": {}}}`
+		`"storage": {"raft": {"path": "/vault/data", "performance_multiplier": 1, "retry_join": [{"leader_api_addr": "https://vault-internal:8200"}]}}, "seal": {"awskms": {}}, "service_registration": {"kubernetes": {}}}`
 	and := slices.Concat[[]string]
 	workingDir := []string{probe, "          workingDir: /vault\n" + probe}
 	for name, edits := range map[string][]string{

@@ -94,7 +94,7 @@ func addEnv(item string) []string {
 }
 
 func withoutTLS() []string {
-	return slices.Concat(addListener("tls_disable = true"), []string{"https://vault-0.vault-internal", "http://vault-internal"},
+	return slices.Concat(addListener("tls_disable = true"), []string{"https://vault-internal", "http://vault-internal"},
 		addEnv("{name: VAULT_ADDR, value: 'http://127.0.0.1:8200'}"))
 }
 
@@ -142,7 +142,7 @@ var defects = []struct {
 	{"OPS-19", `storage "raft"`, []string{seal, "", ", {port: 443}", ""}},
 	{"OPS-21", `storage "raft"`, []string{`path = "/vault/data"`, `path = "/tmp/data"`}},
 	{"OPS-23", "tls.crt: invalid", []string{"", "apiVersion: v1\nkind: Secret\nmetadata: {name: vault-tls}\nstringData:\n  ca.crt: invalid\n  tls.crt: invalid\n  tls.key: invalid"}},
-	{"OPS-26", "retry_join", []string{"vault-0.vault-internal:8200", "vault-0.vault-internal:8300"}},
+	{"OPS-26", "retry_join", []string{"//vault-internal:8200", "//vault-internal:8300"}},
 	{"OPS-26", "retry_join", inRetryJoin(`leader_ca_cert = "/vault/tls/ca.crt"`)},
 	{"OPS-29", "replicas: 2", injector(2, "")},
 	{"OPS-34", "limits", []string{"limits: {memory: 512Mi}", "limits: {memory: 512m}"}},

@@ -62,8 +62,8 @@ func TestReportedOutages(t *testing.T) {
 		"only the proxy":        {proxy("deny_unauthorized", "192.0.2.9"), "OPS-26", "could not join"},
 		"only a network":        {proxy("deny_unauthorized", "192.0.2.0/24"), "OPS-26", "unless"},
 		"optional PROXY header": {edits: proxy("use_always", "192.0.2.9")},
-		"unknown pod":           {[]string{"https://vault-0.", "https://bao-0."}, "OPS-26", "no StatefulSet"},
-		"pod of another set":    {edits: and([]string{"https://vault-0.", "https://old-0."}, withObjects("{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: old}}"))},
+		"unknown pod":           {[]string{"https://vault-internal", "https://bao-0.vault-internal"}, "OPS-26", "no StatefulSet"},
+		"pod of another set":    {edits: and([]string{"https://vault-internal", "https://old-0.vault-internal"}, withObjects("{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: old}}"))},
 	})
 }
 

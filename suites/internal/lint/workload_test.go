@@ -224,7 +224,7 @@ func TestCycles(t *testing.T) {
 	issued := func(server string) []string {
 		return slices.Concat(withPostStart("while sleep 60; do kill -HUP 1; done &"), withObjects(
 			"{apiVersion: cert-manager.io/v1, kind: ClusterIssuer, metadata: {name: pki}, spec: {vault: {server: '"+server+"'}}}",
-			"{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: tls}, spec: {secretName: vault-tls, ipAddresses: [127.0.0.1], dnsNames: ['*.vault-internal', vault.example.com, vault-active.vault.svc], issuerRef: {kind: ClusterIssuer, name: pki}}}"))
+			"{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: tls}, spec: {secretName: vault-tls, ipAddresses: [127.0.0.1], dnsNames: [vault-internal, '*.vault-internal', vault.example.com, vault-active.vault.svc], issuerRef: {kind: ClusterIssuer, name: pki}}}"))
 	}
 	runWorkloadCases(t, map[string]workloadCase{
 		"External Secrets":  {syncedTLS(own), "OPS-38", "ExternalSecret vault/tls, through SecretStore vault/store, gets Secret vault-tls"},

@@ -200,7 +200,7 @@ const withSidecar = `      containers:
 `
 
 var withAutoJoin = []string{
-	`leader_api_addr = "https://vault-0.vault-internal:8200"`,
+	`leader_api_addr = "https://vault-internal:8200"`,
 	`auto_join = "provider=k8s namespace=vault" leader_tls_servername = "vault"`,
 }
 

@@ -184,7 +184,7 @@ var defects = []defect{
 	{check: "OPS-25", name: "a quota is exceeded", introduce: func(d *deployment) {
 		d.add(`{apiVersion: v1, kind: ResourceQuota, metadata: {name: pods}, status: {hard: {pods: "2"}, used: {pods: "4"}}}`)
 	}},
-	{check: "OPS-26", name: "retry_join names no Service", introduce: func(d *deployment) { d.replace("vault-0.vault-internal:8200", "vault-0.other:8200") }},
+	{check: "OPS-26", name: "retry_join names no Service", introduce: func(d *deployment) { d.replace("//vault-internal:8200", "//vault-0.other:8200") }},
 	{check: "OPS-27", name: "a non-voter", introduce: demote},
 	{check: "OPS-27", name: "a standby cannot write the audit log", introduce: func(d *deployment) { d.pods[2].output["/proc/mounts"] = "/vault/data\n" }},
 	{check: "OPS-39", name: "a stored reviewer token", introduce: func(d *deployment) { d.replaceData(authConfig, "false", "true") }},

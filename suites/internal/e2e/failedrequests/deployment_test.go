@@ -162,7 +162,7 @@ func (d *deployment) withSidecar() {
 func (d *deployment) withoutTLS() {
 	d.replace(`tls_cert_file = "/vault/tls/tls.crt"`, "tls_disable = true")
 	d.replace(`tls_key_file  = "/vault/tls/tls.key"`, "")
-	d.replace("https://vault-0", "http://vault-0")
+	d.replace("https://vault-internal", "http://vault-internal")
 	for i := range d.pods {
 		d.pods[i].listener = nil
 	}
@@ -221,7 +221,7 @@ func issue(issuer *tls.Certificate, remaining time.Duration) *tls.Certificate {
 		issuer = &tls.Certificate{Leaf: template, PrivateKey: key}
 	} else {
 		template.Subject, template.IPAddresses = pkix.Name{CommonName: "vault"}, []net.IP{net.IPv4(127, 0, 0, 1)}
-		template.DNSNames = []string{publicHost, "vault-active.vault.svc", "*.vault-internal"}
+		template.DNSNames = []string{publicHost, "vault-active.vault.svc", "vault-internal", "*.vault-internal"}
 	}
 	der := must(x509.CreateCertificate(rand.Reader, template, issuer.Leaf, key.Public(), issuer.PrivateKey))
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: must(x509.ParseCertificate(der))}

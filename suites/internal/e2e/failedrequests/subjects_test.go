@@ -90,7 +90,7 @@ var absences = []absence{
 	{
 		name: "retry_join and addresses", inapplicable: "OPS-17 OPS-26",
 		remove: func(d *deployment) {
-			d.replace(`leader_api_addr = "http://vault-0.vault-internal:8200"`, "")
+			d.replace(`leader_api_addr = "http://vault-internal:8200"`, "")
 			d.replace("name: VAULT_API_ADDR", "name: UNUSED_API")
 			d.replace("name: VAULT_CLUSTER_ADDR", "name: UNUSED_CLUSTER")
 		},

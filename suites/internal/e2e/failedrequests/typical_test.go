@@ -38,11 +38,6 @@ func TestAuditOfATypicalVaultReportsItsThreeRisks(t *testing.T) {
 		g := NewWithT(t)
 		vault := healthy(t)
 		typical(vault)
-		vault.replace("      retry_join {", `      retry_join {
-        leader_api_addr = "https://vault-1.vault-internal:8200"
-        leader_ca_cert_file = "/vault/tls/ca.crt"
-      }
-      retry_join {`)
 		got := auditWithItsRole(t, vault)
 		g.Expect(got.Verdict).To(Equal(report.NotCertified), "%q", got.Reasons)
 		var failed []report.Check

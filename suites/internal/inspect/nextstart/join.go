@@ -84,10 +84,11 @@ func (s *Start) joinsByScript() bool {
 
 // checkJoins requires one working retry_join block for each pod that leads to another pod. Vault tries them all.
 func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, where string, now time.Time) {
-	var reachable, broken []string
+	var reachable, unverified, broken []string
 	var cause conformance.Cause
 	peers := sync.OnceValue(func() Report { return s.CheckPeers(c, live) })
 	certain := next.incomplete == nil && !s.joinsByScript()
+	destinationsKnown := certain
 	for _, join := range joinsOf(next) {
 		name := "retry_join with auto_join" // whose value may contain a credential
 		if u, err := url.Parse(join.LeaderAddress); err == nil && join.LeaderAddress != "" {
@@ -98,7 +99,9 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 		pods, err := s.tryJoin(c, next, live, join, now)
 		switch {
 		case errors.Is(err, errUnknown):
-			certain = false
+			_, to, noDestination := s.joinDestination(c, live, join)
+			certain, destinationsKnown = false, destinationsKnown && noDestination == nil
+			unverified = append(unverified, to.pods...)
 			warning := fmt.Sprintf("%s: %s %v", where, name, err)
 			r.NotTested("%s", warning)
 			r.Unverified = append(r.Unverified, warning)
@@ -110,17 +113,19 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 	}
 	var stranded []string
 	for _, pod := range s.pods() {
-		if !slices.ContainsFunc(reachable, func(other string) bool { return other != pod.Name }) {
-			stranded = append(stranded, pod.Name)
-		} else {
+		isOther := func(name string) bool { return name != pod.Name }
+		switch {
+		case slices.ContainsFunc(reachable, isOther):
 			r.Confirmed = append(r.Confirmed, pod.Name)
+		case !slices.ContainsFunc(unverified, isOther):
+			stranded = append(stranded, pod.Name)
 		}
 	}
 	problems := strings.Join(broken[:min(len(broken), 3)], "; ")
 	switch {
 	case certain && len(stranded) > 0 && len(broken) > 0:
 		r.failFor(cause, Join, where, "with an empty volume, %s could not join the Raft cluster: %s", strings.Join(stranded, ", "), problems)
-	case certain && len(stranded) > 0:
+	case destinationsKnown && len(stranded) > 0 && len(broken) == 0:
 		r.Warn("%s: retry_join names no other pod than %s, which therefore cannot join with an empty volume; add a retry_join block for each pod", where, strings.Join(stranded, ", "))
 	case len(broken) > 0:
 		r.Warn("%s: %d of %d retry_join blocks cannot work: %s", where, len(broken), len(joinsOf(next)), problems)

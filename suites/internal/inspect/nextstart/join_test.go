@@ -28,6 +28,10 @@ func TestCheckJoin(t *testing.T) {
 		"only manifests":     {(*deployment).manifestsOnly, nil},
 		"no retry_join":      {func(d *deployment) { d.joinWith("") }, []string{"warn has no retry_join"}},
 		"only the first pod": {func(d *deployment) { d.joinWith(`leader_api_addr = "https://vault-0.vault-internal:8200"`) }, []string{"warn no other pod than vault-0"}},
+		"only the first pod, with an unknown CA": {func(d *deployment) {
+			d.joinWith(`leader_api_addr = "https://vault-0.vault-internal:8200"`)
+			d.replace(ca, "")
+		}, []string{"warn the image must trust", "warn no other pod than vault-0"}},
 		"the active Service": {func(d *deployment) {
 			d.joinWith(`leader_api_addr = "https://vault-active.vault.svc.cluster.local:8200"` + serverName)
 		}, nil},

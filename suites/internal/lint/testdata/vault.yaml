@@ -21,7 +21,7 @@ data:
       path = "/vault/data"
       performance_multiplier = 1
       retry_join {
-        leader_api_addr = "https://vault-0.vault-internal:8200"
+        leader_api_addr = "https://vault-internal:8200"
       }
     }
     seal "awskms" {}
