@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/csv"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -54,7 +55,7 @@ func checkFlags(t *testing.T, file string) {
 func checkCommandLines(t *testing.T, file string) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for _, line := range readLines(t, file) {
-		words := strings.Fields(line)
+		words := splitWords(t, line)
 		switch args := words[1:]; words[0] {
 		case "vaultproof":
 			parse(t, args)
@@ -68,6 +69,15 @@ func checkCommandLines(t *testing.T, file string) {
 			t.Errorf("%s: unknown kind of line: %s", file, line)
 		}
 	}
+}
+
+// splitWords splits a line at the spaces outside double quotes.
+func splitWords(t *testing.T, line string) []string {
+	reader := csv.NewReader(strings.NewReader(line))
+	reader.Comma = ' '
+	words, err := reader.Read()
+	NewWithT(t).Expect(err).NotTo(HaveOccurred(), line)
+	return words
 }
 
 // parse returns the help of the command that args select. --help comes first, so that no flag can take it as its value
