@@ -68,8 +68,8 @@ type Set struct {
 	LoadArchive string
 	// LoadKey changes when the content of LoadArchive does.
 	LoadKey string
-	// Archives are loaded like LoadArchive. Only Prepare returns any.
-	Archives []Archive
+	// ChaosArchive and ChaosKey are the same for the images of Chaos Mesh. Only Prepare sets them.
+	ChaosArchive, ChaosKey string
 	// Vault identifies the build of Vault that nodes have with this set.
 	Vault VaultBuild
 }

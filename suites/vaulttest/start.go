@@ -190,7 +190,7 @@ func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
 	}
 	needed, needs := timeToReuse, lifecycle.Needs{}
 	if _, err := v.env.Kubeconfig(); err != nil {
-		needed, needs.Unused = timeToCreate, images.ChaosMesh // until the first fault
+		needed, needs.WithoutChaosMesh = timeToCreate, true // until the first fault
 	}
 	disposable, err := v.reserve(ctx, needed)
 	if err != nil {

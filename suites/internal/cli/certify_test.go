@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
@@ -129,13 +128,13 @@ func TestForbiddenClusterIsAnInfrastructureFailure(t *testing.T) {
 }
 
 func TestOnlyTheNeededImagesAreBuilt(t *testing.T) {
-	for args, want := range map[string]images.Parts{
-		"":                   0,
-		"--profile smoke":    images.ChaosMesh,
-		"--profile failover": 0,
+	for args, want := range map[string]bool{
+		"":                   false,
+		"--profile smoke":    true,
+		"--profile failover": false,
 	} {
-		if _, n, err := planOf(t, args); err != nil || n.Unused != want {
-			t.Errorf("%q: unused parts %b (%v), want %b", args, n.Unused, err, want)
+		if _, n, err := planOf(t, args); err != nil || n.WithoutChaosMesh != want {
+			t.Errorf("%q: without Chaos Mesh: %t (%v), want %t", args, n.WithoutChaosMesh, err, want)
 		}
 	}
 }

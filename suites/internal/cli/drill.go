@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -131,7 +130,7 @@ func (d *drillCall) runFromManifests(ctx context.Context) error {
 	case len(d.opts.Rehearsal.Keys) == 0:
 		return usageErrorf("--manifests requires --keys-file with the unseal keys of the backup")
 	}
-	d.Env.Omit(images.ChaosMesh)
+	d.Env.OmitChaosMesh(true)
 	about := report.Target{Cluster: d.Cluster, Context: "kind-" + d.Cluster, Namespace: s.Namespace()}
 	r := drill.FromManifests(ctx, d.opts, about, func(use func(*target.Target)) error {
 		err := d.inSandbox(ctx, s, d.manifests, func() error {

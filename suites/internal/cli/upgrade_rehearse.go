@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
-	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -210,7 +209,7 @@ func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, ba
 	if rehearsal.Upgrade, err = rehearsal.Sandbox.PlanUpgrade(ctx, next); err != nil {
 		return fmt.Errorf("--manifests: %w", withSandboxCode(err))
 	}
-	u.Env.Omit(images.ChaosMesh)
+	u.Env.OmitChaosMesh(true)
 	return u.inSandbox(ctx, rehearsal.Sandbox, m, func() error {
 		if err := u.setUp(u.Env.UpWithoutStack)(ctx); err != nil {
 			return coded{err, exitInfrastructure}

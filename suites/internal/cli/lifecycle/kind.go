@@ -33,8 +33,7 @@ type Kind struct {
 	// Fill, if set, is the size that Vault is filled to after its deployment.
 	Fill *fill.Plan
 
-	deployed bool
-	omitted  images.Parts
+	deployed, hasChaosMesh bool
 }
 
 // Prepare creates what a run needs. It returns the options that select it, and the tenant cluster if the run has to pause
@@ -62,10 +61,6 @@ func (k *Kind) Prepare(
 }
 
 func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) (err error) {
-	if !k.deployed {
-		k.Env.Omit(n.Unused)
-	}
-	k.Env.Include(^n.Unused)
 	if err := k.deploy(ctx, n); err != nil {
 		return err
 	}
@@ -89,10 +84,11 @@ func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) 
 }
 
 func (k *Kind) deploy(ctx context.Context, n Needs) (err error) {
-	unused := n.Unused
+	chaosMesh := k.hasChaosMesh || !n.WithoutChaosMesh
+	k.Env.OmitChaosMesh(!chaosMesh)
 	switch {
 	case k.deployed:
-		if unused &= k.omitted; unused != k.omitted {
+		if chaosMesh != k.hasChaosMesh {
 			err = k.Env.UpWithoutStack(ctx)
 		}
 	case k.Sandbox == nil && n.Tenants:
@@ -106,7 +102,7 @@ func (k *Kind) deploy(ctx context.Context, n Needs) (err error) {
 		}
 	}
 	if err == nil {
-		k.deployed, k.omitted = true, unused
+		k.deployed, k.hasChaosMesh = true, chaosMesh
 	}
 	return err
 }
@@ -142,17 +138,15 @@ func (u unusedTenants) Wake(ctx context.Context) error { return u.Resume(ctx) }
 
 // Needs lists what a run requires in addition to the kind cluster and its Vault.
 type Needs struct {
-	Tenants bool // the tenant cluster
-	Unused  images.Parts
+	Tenants          bool // the tenant cluster
+	WithoutChaosMesh bool
 }
 
 // NeedsOf returns the needs of the selected checks.
 func NeedsOf(opts conformance.Options, selected []string) (n Needs) {
 	n.Tenants = opts.Namespace == stack.DefaultNamespace && opts.TargetFile == "" && opts.Tenants.Kubeconfig == "" &&
 		slices.ContainsFunc(selected, func(id string) bool { return strings.HasPrefix(id, "TEN-") })
-	if len(run.Faults(selected)) == 0 {
-		n.Unused |= images.ChaosMesh
-	}
+	n.WithoutChaosMesh = len(run.Faults(selected)) == 0
 	return n
 }
 
