@@ -28,6 +28,9 @@ type Cause struct {
 	// KeepsTitle means that a warning with this cause is no exception to what a pass of the check states, because it is
 	// about another subject. See [Case.WarnOf].
 	KeepsTitle bool
+	// Imminent means that the next restart of a pod is enough to do the harm. Summaries list such a finding before
+	// others of its risk.
+	Imminent bool
 	// Blocks makes a finding of lint with this cause a restart precondition.
 	Blocks Blocks
 }

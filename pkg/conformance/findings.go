@@ -16,7 +16,7 @@ func (r *Case) findingsOf(err error) (findings []report.Finding) {
 	for _, part := range split(err, causedError{cause: Cause{ID: report.OtherCause, Legacy: true}}) {
 		f := report.Finding{Cause: part.cause.ID, Object: r.objectName(part.object), Legacy: part.cause.Legacy}
 		f.Detail = bounded.Redact(part.cause.Detail)
-		f.Formerly = part.cause.Formerly
+		f.Formerly, f.Imminent = part.cause.Formerly, part.cause.Imminent
 		if c := part.cause; c.Risk != 0 || c.Problem != "" || c.Fix != "" {
 			f.Advice = &report.Advice{Rank: int(c.Risk), Problem: c.Problem, Fix: r.forProduct(c.Fix), Change: r.forProduct(c.Example)}
 		}

@@ -26,6 +26,8 @@ type Finding struct {
 	Advice *Advice `json:"advice,omitempty"`
 	// Legacy means that an acceptance without a cause covers the finding.
 	Legacy bool `json:"legacy,omitempty"`
+	// Imminent means that the next restart of a pod is enough to do the harm. Older reports lack it.
+	Imminent bool `json:"imminent,omitempty"`
 	// BlockedBy is the ID of the check whose finding this one is a consequence of.
 	BlockedBy string `json:"blockedBy,omitempty"`
 	// Confirms is the ID of the check that predicts this finding. An upgrade's report shows the two as one, but each

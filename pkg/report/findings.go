@@ -28,6 +28,7 @@ type finding struct {
 	reasons     []string // the verdict's reasons that the finding replaces
 	parts       []string // the separate observations, if Observed is the check's entire reason
 	optional    bool     // its check is a SHOULD
+	imminent    bool     // see [Finding.Imminent]
 	quotes      bool     // it has no headline of its own, so Problem is the start of Observed
 }
 
@@ -57,7 +58,7 @@ func findingsOf(r *Report) []finding {
 	}
 	slices.SortStableFunc(all, func(a, b finding) int {
 		return cmp.Or(
-			compareFindings(a, b), trueFirst(a.imminent(), b.imminent()), trueFirst(!a.optional, !b.optional),
+			compareFindings(a, b), trueFirst(a.imminent, b.imminent), trueFirst(!a.optional, !b.optional),
 			cmp.Compare(len(b.Checks)+len(b.Blocks), len(a.Checks)+len(a.Blocks)),
 		)
 	})
@@ -67,9 +68,6 @@ func findingsOf(r *Report) []finding {
 	}
 	return all
 }
-
-// imminent reports whether the next restart of a pod is enough to do the harm.
-func (f finding) imminent() bool { return slices.Contains(f.causes, "manual-unseal") }
 
 // compareFindings orders the more serious finding first.
 func compareFindings(a, b finding) int {
@@ -117,6 +115,7 @@ func failureOf(r *Report, c Check, cause Finding) finding {
 	}
 	f := newFinding(c, cmp.Or(cause.Advice, c.Advice), cause.Cause, observed)
 	f.id, f.Tone, f.objects = c.findingID(), "bad", nonEmpty(cause.Object)
+	f.imminent = cause.Imminent
 	// The verdict on only this check starts with the sentence that the run's verdict has for it.
 	blocking, notes := failed(&Report{Checks: []Check{c}, Required: r.Required, Accepted: r.Accepted, Ended: r.Ended})
 	if own := append(blocking, notes...); len(own) > 0 {
@@ -216,6 +215,7 @@ func (f *finding) merge(other finding) {
 	main.causes = union(main.causes, rest.causes)
 	main.objects = union(main.objects, rest.objects)
 	main.reasons = union(main.reasons, rest.reasons)
+	main.imminent = main.imminent || rest.imminent
 	main.NotAccepted = cmp.Or(main.NotAccepted, rest.NotAccepted)
 	*f = main
 }

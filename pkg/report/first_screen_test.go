@@ -20,7 +20,7 @@ func TestAnAuditShowsOnlyRisks(t *testing.T) {
 
 func TestTheLikeliestOutageComesFirst(t *testing.T) {
 	unseal := failing("OPS-19", Must, "no unsealer", adviceFor("manual unsealing", rankOutage))
-	unseal.Findings = []Finding{{Cause: "manual-unseal"}}
+	unseal.Findings = []Finding{{Cause: "manual-unseal", Imminent: true}}
 	r := &Report{Checks: []Check{
 		failing("ACT-01", Should, "one zone", adviceFor("the zones", rankOutage)),
 		failing("ACT-03", Must, "a selector", adviceFor("the Service", rankOutage)), unseal,

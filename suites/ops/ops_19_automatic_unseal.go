@@ -41,8 +41,9 @@ var ops19 = conformance.Check{
 }
 
 var (
-	manualUnseal = conformance.Cause{ID: "manual-unseal", Legacy: true, Fix: "Use auto-unseal or run an unsealer. A new seal stanza in an initialized Vault requires a seal migration: " +
-		"take a backup, restart each standby and run vault operator unseal -migrate in it, then step down and restart the active pod."}
+	manualUnseal = conformance.Cause{ID: "manual-unseal", Legacy: true, Imminent: true,
+		Fix: "Use auto-unseal or run an unsealer. A new seal stanza in an initialized Vault requires a seal migration: " +
+			"take a backup, restart each standby and run vault operator unseal -migrate in it, then step down and restart the active pod."}
 	keysUnavailable = conformance.Cause{ID: "unseal-keys-unavailable", Legacy: true}
 	outdatedKeys    = conformance.Cause{ID: "outdated-keys", Risk: conformance.RiskData,
 		Problem: "Vault needs older keys than the newest in the key store",

@@ -280,3 +280,12 @@ func TestRunThatUnsealsDoesNotClaimAutomaticUnsealing(t *testing.T) {
 		}
 	})
 }
+
+func TestManualUnsealIsImminent(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		findings := auditOf(t, withShamirSeal).evaluate("OPS-19", injection{}).Findings
+		if len(findings) != 1 || !findings[0].Imminent {
+			t.Errorf("got %+v, want one imminent finding", findings)
+		}
+	})
+}
