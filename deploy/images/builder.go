@@ -60,8 +60,6 @@ type Builder struct {
 
 // Set describes the images for a cluster provider.
 type Set struct {
-	// Node is the tag of the node image, which Docker has.
-	Node string
 	// Images maps references to images, including those embedded in a locally built node image.
 	Images map[string]Image
 	// LoadArchive is the OCI archive with the images to load into every node when a cluster is created.

@@ -44,7 +44,7 @@ var imageReleases = []imageRelease{
 func ownSources(t *testing.T, root string) []string {
 	t.Helper()
 	// The suites are never cached, so their component lists no files.
-	files, err := sources(root, modulePath, filepath.Join(root, "suites"), "")
+	files, err := sources(root, modulePath, filepath.Join(root, "suites"))
 	if err != nil {
 		t.Fatal(err)
 	}
