@@ -104,8 +104,13 @@ func (s *Start) follow(service corev1.Service, podName string, port int) (destin
 	}
 	headless, to := service.Spec.ClusterIP == corev1.ClusterIPNone, destination{port: port, unready: service.Spec.PublishNotReadyAddresses}
 	to.active = service.Spec.Selector["vault-active"] == "true" || service.Spec.Selector["openbao-active"] == "true"
+	selectsAny := false
 	for _, pod := range s.pods() {
-		if selects(service.Spec.Selector, pod) && (podName == "" || podName == pod.Name) {
+		if !selects(service.Spec.Selector, pod) {
+			continue
+		}
+		selectsAny = true
+		if podName == "" || podName == pod.Name {
 			to.pods = append(to.pods, pod.Name)
 		}
 	}
@@ -114,10 +119,10 @@ func (s *Start) follow(service corev1.Service, podName string, port int) (destin
 		return to, fmt.Errorf("pods have DNS names only in Service %s, the serviceName of %s", s.workload.service, s.workloadName())
 	case len(to.pods) == 0 && podName != "" && !s.isPodName(podName), len(to.pods) == 0 && podName == "" && service.Name != s.workload.service:
 		return to, fmt.Errorf("%w: it leads to other pods than those of %s", errUnknown, s.workloadName())
-	case len(to.pods) == 0 && podName != "":
-		return to, fmt.Errorf("Service %s selects no pod %s", service.Name, podName)
-	case len(to.pods) == 0:
+	case !selectsAny: // the same error for every name in the Service, so that it is one finding
 		return to, fmt.Errorf("Service %s selects no Vault pod", service.Name)
+	case len(to.pods) == 0:
+		return to, fmt.Errorf("Service %s selects no pod %s", service.Name, podName)
 	case headless:
 		return to, nil
 	case podName != "":

@@ -40,8 +40,12 @@ func TestCheckJoin(t *testing.T) {
 		"a missing Service":          {func(d *deployment) { d.replace("vault-internal", "peers") }, []string{"fail vault-0, vault-1, vault-2 could not join the Raft cluster: retry_join https://vault-0.peers:8200: Service vault/peers does not exist"}},
 		"another namespace":          {func(d *deployment) { d.replace("vault-internal", "vault-internal.old.svc") }, []string{"fail Service old/vault-internal does not exist"}},
 		"another namespace, offline": {func(d *deployment) { d.manifestsOnly(); d.replace("vault-internal", "vault-internal.old.svc") }, []string{"warn namespace old", "warn namespace old"}},
-		"a wrong selector":           {func(d *deployment) { d.services[0].Spec.Selector = map[string]string{"app": "old"} }, []string{"fail selects no pod vault-0"}},
-		"no selector":                {func(d *deployment) { d.services[0].Spec.Selector = nil }, []string{"fail selects no pod vault-0"}},
+		"a wrong selector":           {func(d *deployment) { d.services[0].Spec.Selector = map[string]string{"app": "old"} }, []string{"fail selects no Vault pod"}},
+		"a selector for one pod": {func(d *deployment) {
+			d.joinWith(`leader_api_addr = "https://vault-0.vault-internal:8200"`)
+			d.services[0].Spec.Selector = map[string]string{"statefulset.kubernetes.io/pod-name": "vault-1"}
+		}, []string{"fail selects no pod vault-0"}},
+		"no selector": {func(d *deployment) { d.services[0].Spec.Selector = nil }, []string{"fail selects no Vault pod"}},
 		"more blocks than pods": {func(d *deployment) {
 			d.edit("retry_join", "retry_join { leader_api_addr = \"https://vault-4.vault-internal:8200\" }\nretry_join")
 		}, []string{"warn 1 of 3 retry_join blocks cannot work"}},
