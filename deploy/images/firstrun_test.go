@@ -127,7 +127,7 @@ func verifySandboxSupport(ctx context.Context, t *testing.T, user account, image
 	asRoot(t, kubectl("wait", "--for", "condition=Ready", "--timeout", "2m", "pod/sidecar")...)
 	// A container has no route to this machine's listeners either.
 	asRoot(t, "iptables", "-A", "INPUT", "!", "-i", "lo", "-p", "tcp", "--syn", "-j", "REJECT")
-	harness.Must(t, kind.CloseEgress(ctx, nil, func(ctx context.Context, script string) (string, error) {
+	harness.Must(t, kind.CloseEgress(ctx, func(ctx context.Context, script string) (string, error) {
 		return command{args: kubectl("exec", "sidecar", "--", "sh", "-c", script)}.run(ctx)
 	}))
 }
