@@ -298,7 +298,7 @@ func TestFindingsOfTheRehearsalAreAcceptedSeparately(t *testing.T) {
 	g.Expect(vault.gate(t.Context(), opts).Answer()).To(Equal(upgrade.No))
 }
 
-// To see the report, run: go test ./suites/internal/upgrade/gate -run TestSampleReport -args -sample DIR
+// To see the report, run: go test ./suites/internal/gate -run TestSampleReport -args -sample DIR
 func TestSampleReport(t *testing.T) {
 	g, vault := NewWithT(t), healthy()
 	changes, err := upgrade.Changes("")

@@ -16,8 +16,8 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/gate"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/gate"
 )
 
 const kubernetesVersionFlag = "kubernetes-version"
