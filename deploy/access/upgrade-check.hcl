@@ -1,4 +1,4 @@
-# For `vaultproof upgrade check`, with base.hcl. It changes nothing and reads no secret. For Vault namespaces, repeat
+# For the check of `vaultproof gate`, with base.hcl. It changes nothing and reads no secret. For Vault namespaces, repeat
 # these paths, sys/auth and sys/mounts with the prefix "+/", and with "+/+/" for nested ones.
 path "sys/namespaces" { capabilities = ["list"] }
 path "sys/policies/acl" { capabilities = ["list"] }

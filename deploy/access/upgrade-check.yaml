@@ -1,4 +1,4 @@
-# For `vaultproof upgrade check`, with base.yaml. `--test-pod=false` does not need this file.
+# For the check of `vaultproof gate`, with base.yaml. `--test-pod=false` does not need this file.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -1,4 +1,4 @@
-# For `vaultproof upgrade rehearse`, with base.hcl. A snapshot contains all of Vault's data, encrypted.
+# For the rehearsal of `vaultproof gate`, with base.hcl. A snapshot contains all of Vault's data, encrypted.
 path "sys/storage/raft/snapshot" { capabilities = ["read"] }
 
 # A temporary token with this policy is part of the snapshot, so that it is valid in the copies.

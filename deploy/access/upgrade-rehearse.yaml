@@ -1,4 +1,4 @@
-# For `vaultproof upgrade rehearse` and `drill`, with base.yaml. Do not apply it to Kubernetes before 1.30.
+# For the copies of `vaultproof gate` and `drill`, with base.yaml. Do not apply it to Kubernetes before 1.30.
 #
 # A rehearsal creates a namespace, and binds the ClusterRole vaultproof-rehearsal to its own user there. RBAC cannot
 # limit that to a name prefix, so two admission policies do. Without them, these roles are equivalent to cluster-admin.

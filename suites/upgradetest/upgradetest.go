@@ -1,4 +1,4 @@
-// Package upgradetest runs `vaultproof upgrade gate` and `vaultproof drill` from a Go test. It does not change Vault.
+// Package upgradetest runs `vaultproof gate` and `vaultproof drill` from a Go test. It does not change Vault.
 //
 //	func TestVaultUpgrade(t *testing.T) {
 //		upgradetest.Run(t, upgradetest.Options{To: "2.0.4", Context: "staging", TargetFile: "target.yaml"})

@@ -104,8 +104,17 @@ func subcommandNames(cmd *cobra.Command) (names []string) {
 	return names
 }
 
-// commandHint is hint for a command. It also recognizes a profile, and a subcommand without its parent.
+// replacements has what replaces each removed command.
+var replacements = map[string]string{
+	"check":    "gate --check-only",
+	"rehearse": "gate (for a new version), gate --rollout (for --manifests) or drill (for a backup)",
+}
+
+// commandHint is hint for a command. It also recognizes a removed one, a profile, and a subcommand without its parent.
 func commandHint(parent *cobra.Command, word string) string {
+	if replacement := replacements[word]; replacement != "" {
+		return ": did you mean " + replacement + "?"
+	}
 	for _, cmd := range allCommands(parent)[1:] {
 		if cmd.Name() == word {
 			return ": did you mean " + commandName(cmd) + "?"

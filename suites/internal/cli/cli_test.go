@@ -51,7 +51,7 @@ func TestBadArgumentsAreOneClearSentence(t *testing.T) {
 		"another cluster":       {[]string{"up", "--kubeconfig", "f"}, `unknown flag --kubeconfig for "vaultproof up"`},
 		"another Vault":         {[]string{"--namespace", "a", "clean"}, `unknown flag --namespace for "vaultproof clean"`},
 		"an unused target file": {[]string{"deploy", "--kubeconfig", "f", "--target", "t"}, "unknown flag --target"},
-		"in any order":          {[]string{"--context", "a", "upgrade", "check", "--to", "2.0.4", "--kubeconfig", "absent"}, "kubeconfig absent cannot be used"},
+		"in any order":          {[]string{"--context", "a", "upgrade", "run", "--to", "2.0.4", "--kubeconfig", "absent"}, "kubeconfig absent cannot be used"},
 		"unknown engine":        {[]string{"--engine", "hand", "terraform"}, "use terraform or tofu"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -20,7 +20,7 @@ func TestClientGoDoesNotLogToTheTerminal(t *testing.T) {
 	t.Cleanup(func() { os.Stderr = original; _ = terminal.Close() })
 
 	klog.ClearLogger()
-	if _, _, err := execute(t, "upgrade", "check", "--to", "2.0.4", "--context", "missing"); err == nil {
+	if _, _, err := execute(t, "upgrade", "watch", "--to", "2.0.4", "--context", "missing"); err == nil {
 		t.Fatal("the command succeeded without a cluster")
 	}
 	klog.Background().Error(errors.New("closed"), "Copying stderr failed")

@@ -64,7 +64,7 @@ var contextCommands = []string{
 		"--admin-token-file testdata/migrate/init.txt --from-snapshot " +
 		"../../../bootstrap/internal/drill/testdata/86b15dfc/snapshots/vault-20270104T172751Z-56-4a0399df.snap",
 	"audit", "drill", "failover --dry-run", "gate --to 2.0.4", "upgrade gate --to 2.0.4",
-	"upgrade check --to 2.0.4", "upgrade rehearse --to 2.0.4", "upgrade run --to 2.0.4", "upgrade watch --to 2.0.4",
+	"gate --check-only --to 2.0.4", "upgrade run --to 2.0.4", "upgrade watch --to 2.0.4",
 }
 
 func TestContextAloneNeverTouchesKind(t *testing.T) {
@@ -180,9 +180,9 @@ func TestFilesAreReadBeforeTheClusterIsContacted(t *testing.T) {
 	noKeys := writeFile(t, dir, "keys.yaml", "sharesFile: missing\n")
 	const deploy = "deploy --host vault.example.com --custody-project p "
 	for line, want := range map[string]string{
-		"upgrade check --to 2.0.4 --changes " + broken: broken,
+		"gate --to 2.0.4 --changes " + broken:          broken,
 		"upgrade run --to 2.0.4 --accepted " + broken:  broken,
-		"upgrade rehearse --to 2.0.4 --timeout 1m":     "--timeout",
+		"gate --to 2.0.4 --timeout 1m":                 "--timeout",
 		"upgrade watch --to 2.0.4 --target " + noToken: "tokenFile",
 		"certify --list --target " + noToken:           "tokenFile",
 		"certify --profile smoke --target " + noKeys:   "sharesFile",

@@ -42,8 +42,8 @@ The result has the backup's age, the recovery time and what was readable.
 BACKUP is a Raft snapshot file, - for standard input, or a gs:// or s3:// prefix, whose newest snapshot is used.
 The hardened stack needs none. With --manifests, the drill runs on a local kind cluster, without your Vault.
 
-The report is written to latest-drill in the artifacts directory. The flags of 'upgrade gate' for seals, images,
-JUnit and evidence apply too.`,
+The report is written to latest-drill in the artifacts directory. With --verbose, this help also lists the
+less common flags.`,
 		Example: `  vaultproof drill s3://backups/vault --context production -n vault --keys-file unseal.keys
   vaultproof drill nightly.snap --manifests vault.yaml --keys-file unseal.keys`,
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/imitation"
 )
 
-// The short command has copies of the flags of upgrade gate.
+// The command has copies of its flags, so that it can hide some.
 func TestGateReadsTheFlagsOfTheRehearsal(t *testing.T) {
 	isolate(t)
 	for flag, want := range map[string]string{"--test-command=": "--test-command is empty", "--from-snapshot=.": "is a directory"} {

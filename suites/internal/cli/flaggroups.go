@@ -19,7 +19,7 @@ const (
 var flagGroups = []struct{ title, names string }{
 	{"Common flags", "profile to config example context kubeconfig namespace token-from-env dry-run yes output help"},
 	{"Target flags", "target token-file break-glass cluster-name custody-endpoint"},
-	{"Upgrade flags", "changes test-pod check-only certify test-command snapshot from-snapshot force pod-timeout timeout allow-seal-access seal-address seal-secret"},
+	{"Upgrade flags", "changes test-pod check-only certify rollout test-command snapshot from-snapshot force pod-timeout timeout allow-seal-access seal-address seal-secret"},
 	{"Check and fault flags", "list run-checks faults hold profiles fault trials seed load walk unseal replace-volume renew-certificate restart-only-pod test-logins via-ingress"},
 	{"Alert flags", "prometheus prometheus-token-file expect-alerts stop-if"},
 	{"Verdict flags", "accepted write-accepted budgets outage baseline require-promises fail-on-slowdown trend-since"},

@@ -19,7 +19,6 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
-	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // files994a0ac contains files that release 994a0ac wrote or, for those that only users write, accepted. Fields of the
@@ -46,10 +45,16 @@ func TestReleasedJSONOutputs(t *testing.T) {
 
 func requireJSONOutputs(t *testing.T, dir string) {
 	requireOutput[describedJSON](t, dir, "describe.json")
+	type checked struct { // the field check of upgrade run
+		Answer upgrade.Answer `json:"answer"`
+		upgrade.Result
+	}
+	var rehearsed struct{ Answer upgrade.Answer }
+	testutil.Must(t, json.Unmarshal(readFile(t, dir, "upgrade-rehearse.json"), &rehearsed))
 	answers := []upgrade.Answer{
-		requireOutput[vaultcopy.Result](t, dir, "upgrade-rehearse.json").Answer,
-		requireOutput[checkJSON](t, dir, "upgrade-check.json").Answer,
-		requireOutput[rollout.Result](t, dir, "upgrade-run.json").Answer, // also of watch, and of rehearse --manifests
+		rehearsed.Answer,
+		requireOutput[checked](t, dir, "upgrade-check.json").Answer,
+		requireOutput[rollout.Result](t, dir, "upgrade-run.json").Answer, // also of watch
 	}
 	if want := []upgrade.Answer{upgrade.Go, upgrade.No, upgrade.Unsure}; !slices.Equal(answers, want) {
 		t.Errorf("the released answers are %q, the current ones %q", answers, want)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"slices"
 	"testing"
 
@@ -10,7 +11,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // filesFa104aa0 contains the report of an interrupted quick run of release fa104aa0. upgrade-rehearse.json is that of
@@ -27,7 +27,9 @@ func TestReleasedContextAndUntestedChecks(t *testing.T) {
 }
 
 func TestReleasedReasonsOfTheCoverage(t *testing.T) {
-	coverage := requireOutput[vaultcopy.Result](t, filesFa104aa0, "upgrade-rehearse.json").Coverage
+	var released struct{ Coverage report.UpgradeCoverage } // the gate's report has the same field
+	NewWithT(t).Expect(json.Unmarshal(readFile(t, filesFa104aa0, "upgrade-rehearse.json"), &released)).To(Succeed())
+	coverage := released.Coverage
 	NewWithT(t).Expect(coverage.Mounts.Reasons).NotTo(BeEmpty())
 	NewWithT(t).Expect(coverage.Roles.Reasons).NotTo(BeEmpty())
 }

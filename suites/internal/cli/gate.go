@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,11 +15,12 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
 
 const gateName = "gate"
 
-// gateCall is the state of upgrade gate.
+// gateCall is the state of the command gate.
 type gateCall struct {
 	*upgradeCall
 	opts      gate.Options
@@ -26,49 +28,46 @@ type gateCall struct {
 	kind      gate.Kind
 	base      string
 	accepted  []string
+	rollout   bool
 }
 
-func (u *upgradeCall) gateCommand() *cobra.Command {
-	g := &gateCall{upgradeCall: u}
-	cmd := &cobra.Command{
+// gateCommand returns the command gate, which is also upgrade gate.
+func (c *Call) gateCommand() *cobra.Command {
+	g := &gateCall{upgradeCall: &upgradeCall{Call: c}}
+	job := &cobra.Command{
 		Use:   gateName,
-		Short: "Compare the manifests, check and rehearse an upgrade, with one verdict",
-		Long: `Compare the manifests of a change, if you pass any, and then run 'upgrade check' and 'upgrade rehearse'.
-A finding that the deployed manifests already have does not fail the gate. Your Vault keeps running unchanged.
+		Short: "Test an upgrade on a copy of your Vault, and answer GO or NO",
+		Long: `Compare the manifests of a change, if you pass any. Then check your Vault for breaking changes, and rehearse the
+upgrade and the rollback on isolated copies. Your Vault keeps running unchanged.
+'vaultproof setup gate' prints the permissions that the gate requires.
 
---certify and --kubernetes-version also inject faults into the new manifests, on a local kind cluster.
-
-The report and the rollback script are written to latest-upgrade in the artifacts directory.`,
-		Example: `  vaultproof upgrade gate --context staging --target target.yaml --to 2.0.4
-
-  # Take the new version from a pull request
-  vaultproof gate --context staging --target target.yaml --manifests new.yaml --base old.yaml
-
-  # Test new Helm values, including their failover on kind
+The report and the rollback script are written to latest-upgrade in the artifacts directory.
+With --verbose, this help also lists the less common flags.`,
+		Example: `  vaultproof gate --context staging --target target.yaml --to 2.0.4
   vaultproof gate --manifests new.yaml --base old.yaml --certify
-
-  # Test an upgrade of Kubernetes
   vaultproof gate --manifests old.yaml --kubernetes-version 1.34`,
 	}
+	cmd := &cobra.Command{}
 	flags := cmd.Flags()
-	flags.StringVar(&g.manifests.path, manifestsFlag, "", "`PATH` of the new rendered manifests (a file, a directory or -)")
+	g.manifests.addTo(cmd, "`PATH` of the new rendered manifests (a file, a directory or -)")
 	flags.StringVar(&g.base, "base", "", "with --manifests, the `PATH` of the manifests that are deployed now")
 	flags.StringArrayVar(&g.accepted, "accepted", nil, "YAML `FILE` of accepted findings, for all steps; can be repeated")
 	flags.BoolVar(&g.opts.CheckOnly, "check-only", false, "omit the rehearsal, which requires Vault Community Edition on Raft")
-	g.manifests.chart.addTo(cmd)
+	flags.BoolVar(&g.rollout, rolloutFlag, false, "roll out --manifests over --base on kind, instead of testing your Vault")
 	g.addKindFlags(cmd)
-	u.addCheckFlags(cmd)
-	validateRehearsal := u.addRehearsalFlags(cmd, &g.opts.Rehearsal)
-	u.use(cmd, "write-accepted", "artifacts")
+	g.addCheckFlags(cmd)
+	validateRehearsal := g.addRehearsalFlags(cmd, &g.opts.Rehearsal)
+	g.use(cmd, "write-accepted", "artifacts")
 	validate := func() error {
 		if err := g.validate(); err != nil {
 			return err
 		}
 		return validateRehearsal()
 	}
-	u.subcommand(cmd, validate, g.run)
+	g.subcommand(cmd, validate, g.run)
 	flags.Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (default: the version in --manifests)"
-	return cmd
+	return callWithFlags(job, cmd, "to context kubeconfig namespace token-file target manifests base kubernetes-version "+
+		"certify rollout check-only allow-seal-access accepted artifacts")
 }
 
 // validate checks the flags, and reads the files that they name.
@@ -82,12 +81,15 @@ func (g *gateCall) validate() error {
 		return errors.New("--manifests requires --base with the manifests that are deployed now")
 	case !g.usesManifests() && (changed("base") || changed("chart") || changed("release")):
 		return errors.New("--base, --chart and --release require --manifests")
-	case !g.usesManifests() && g.check.To == "":
-		return errors.New("--to or --manifests is required: for example, --to 2.0.4")
+	case g.rollout && (g.opts.CheckOnly || g.usesKind()):
+		return errors.New("--rollout cannot be used with --check-only, --certify or --kubernetes-version: run the gate once for each")
 	case g.opts.CheckOnly && (changed(testCommandFlag) || changed(fromSnapshotFlag)):
 		return errors.New("--test-command and --from-snapshot apply to the rehearsal, which --check-only omits")
 	case g.manifests.path == "-" && g.base == "-":
 		return errors.New("only one of --manifests and --base can be standard input: write the other to a file")
+	case g.options.Evidence != "" && !g.check.TestPod && !strings.Contains(g.check.To, "@"):
+		return errors.New("--evidence requires the digest of the new image, which only the test pod reveals: " +
+			"omit --test-pod=false, or pass --to IMAGE@sha256:…")
 	}
 	changes, err := upgrade.Changes(g.check.Changes)
 	if err != nil {
@@ -105,10 +107,8 @@ func (g *gateCall) validate() error {
 			return err
 		}
 	}
-	if _, err := g.targetOptions(); err != nil {
-		return err
-	}
-	return g.validateCheck()
+	_, err = g.targetOptions()
+	return err
 }
 
 func (g *gateCall) run(ctx context.Context) (err error) {
@@ -120,7 +120,8 @@ func (g *gateCall) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if m := g.opts.Manifests; m != nil && g.options.Evidence != "" && g.check.To == "" && m.Upgrade.To == m.Upgrade.From {
+	m := g.opts.Manifests
+	if m != nil && g.options.Evidence != "" && !g.rollout && g.check.To == "" && m.Upgrade.To == m.Upgrade.From {
 		return usageErrorf("--evidence attests the images of an upgrade, and these manifests do not change Vault's version: " +
 			"omit --evidence, or run `vaultproof failover --manifests PATH --evidence FILE`")
 	}
@@ -148,6 +149,9 @@ func (g *gateCall) compareManifests(ctx context.Context) (*lint.Result, error) {
 		opts.Target.Namespace = g.options.Namespace
 	}
 	g.kind.Manifests, g.kind.Namespace = next, opts.Target.Namespace
+	if g.rollout {
+		g.opts.Rollout = func(ctx context.Context) (*rollout.Result, report.Target, error) { return g.rollOut(ctx, base, next) }
+	}
 	result, err := bounded.Work(ctx, inputTimeout, inputMemory, func() (*lint.Result, error) { return lint.Run(ctx, next, opts) })
 	if errors.Is(err, lint.ErrBase) {
 		next = base

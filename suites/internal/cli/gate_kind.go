@@ -20,10 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
-const kubernetesVersionFlag = "kubernetes-version"
-
-// gateKindFlags apply only to the gate's step on kind.
-var gateKindFlags = []string{"trials", "budgets", "unseal", "allow-privileged"}
+const kubernetesVersionFlag, rolloutFlag = "kubernetes-version", "rollout"
 
 // addKindFlags adds the flags of the step on kind.
 func (g *gateCall) addKindFlags(cmd *cobra.Command) {
@@ -32,7 +29,6 @@ func (g *gateCall) addKindFlags(cmd *cobra.Command) {
 	// The shared flag refuses a version that kind cannot start, for which the gate must write a report.
 	flags.StringVar(&g.kind.Kubernetes, kubernetesVersionFlag, "",
 		"`VERSION` of Kubernetes to upgrade to: run the manifests on kind with it, and drain each node")
-	g.manifests.addPrivilegedFlag(cmd)
 	g.useAs(cmd, "unseal", "on kind, unseal restarted pods instead of testing the unsealer in the manifests")
 	g.use(cmd, "images", "trials", "budgets")
 }
@@ -62,10 +58,13 @@ func (g *gateCall) validateKind() error {
 		_, err := run.Selected(opts) // reads the file
 		return err
 	}
-	for _, name := range gateKindFlags {
+	for _, name := range []string{"trials", "budgets", "unseal"} {
 		if changed(name) {
 			return fmt.Errorf("--%s requires --certify or --kubernetes-version", name)
 		}
+	}
+	if !g.rollout && (g.manifests.allowPrivileged || g.manifests.keep) {
+		return errors.New("--allow-privileged and --keep-sandbox require --certify, --kubernetes-version or --rollout")
 	}
 	return nil
 }

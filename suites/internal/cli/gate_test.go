@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
-	"github.com/spf13/pflag"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -85,7 +84,7 @@ func TestInvalidGateArguments(t *testing.T) {
 	for args, want := range map[string]string{
 		"":                           "--to is required",
 		"--to 2.0.4":                 "requires --context NAME",
-		"--from-snapshot a.snap":     "--to or --manifests is required",
+		"--from-snapshot a.snap":     "--to is required",
 		"--manifests new.yaml":       "--manifests requires --base",
 		"--to 2.0.4 --base old.yaml": "require --manifests",
 		"--manifests new.yaml --base nowhere.yaml":       "--base: ",
@@ -94,6 +93,7 @@ func TestInvalidGateArguments(t *testing.T) {
 		"--to 2.0.4 --certify":                           "--certify requires --manifests",
 		"--kubernetes-version 1.34":                      "--kubernetes-version requires --manifests",
 		"--to 2.0.4 --kubernetes-version 1.34":           "--kubernetes-version requires --manifests",
+		"--to 2.0.4 --keep-sandbox":                      "require --certify, --kubernetes-version or --rollout",
 		"--to 2.0.4 --trials 1":                          "--trials requires --certify or",
 		"--manifests new.yaml --certify":                 "--manifests requires --base",
 		"--manifests new.yaml --kubernetes-version next": `"next" is not a version`,
@@ -107,14 +107,24 @@ func TestInvalidGateArguments(t *testing.T) {
 	}
 }
 
-func TestGateHasTheFlagsOfItsSteps(t *testing.T) {
-	upgrade := child(newCall(io.Discard, io.Discard).commandTree(), "upgrade")
-	onlyForKind := map[string]bool{"keep-sandbox": true}
-	for _, step := range []string{"check", "rehearse"} {
-		child(upgrade, step).LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-			if !onlyForKind[f.Name] && !uses(child(upgrade, gateName), f.Name) {
-				t.Errorf("the gate lacks --%s of upgrade %s", f.Name, step)
-			}
-		})
+func TestUpgradeGateIsTheSameCommand(t *testing.T) {
+	g := NewWithT(t)
+	short, _, err := execute(t, "gate", "--help", "--verbose")
+	g.Expect(err).NotTo(HaveOccurred())
+	long, _, err := execute(t, "upgrade", "gate", "--help", "--verbose")
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(strings.Replace(long, "vaultproof upgrade gate", "vaultproof gate", 1)).To(Equal(short))
+}
+
+func TestGateHasTheFlagsOfTheRemovedCommands(t *testing.T) {
+	const flags = `accepted allow-privileged allow-seal-access base break-glass changes chart cluster cluster-name context
+		custody-endpoint evidence from-snapshot images junit keep-sandbox key kubeconfig manifests namespace output
+		prober-image registry release seal-address seal-secret target test-command test-pod timeout to token-file
+		token-from-env write-accepted`
+	gate := child(newCall(io.Discard, io.Discard).commandTree(), gateName)
+	for name := range strings.FieldsSeq(flags) {
+		if !uses(gate, name) {
+			t.Errorf("the gate lacks --%s", name)
+		}
 	}
 }

@@ -89,14 +89,15 @@ func (c *Call) checkKindFlags() error {
 
 // The flags that require --manifests, and those that describe a Vault or an upgrade that already exists elsewhere.
 var (
-	manifestOnlyFlags = []string{"allow-privileged", "keep-sandbox", "base", "chart", "release"}
+	manifestOnlyFlags = []string{"allow-privileged", "keep-sandbox", "base", "chart", "release", rolloutFlag}
 	notManifestFlags  = strings.Fields(`target token-file token-from-env custody-endpoint custody-admin kind-cluster tenant-kubeconfig
-		seal to from-snapshot allow-seal-access seal-secret seal-address test-command`)
+		seal to from-snapshot allow-seal-access seal-secret seal-address test-command break-glass test-pod`)
 )
 
 // checkManifestFlags refuses to run manifests anywhere but on the kind cluster.
 func (c *Call) checkManifestFlags() error {
-	if !uses(c.cmd, manifestsFlag) || c.cmd.Name() == gateName { // the gate never deploys to the selected cluster
+	rollsOut, _ := c.cmd.Flags().GetBool(rolloutFlag)                         // false for a command without that flag
+	if !uses(c.cmd, manifestsFlag) || c.cmd.Name() == gateName && !rollsOut { // the gate never deploys to the selected cluster
 		return nil
 	}
 	changed := c.cmd.Flags().Changed

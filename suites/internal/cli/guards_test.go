@@ -61,7 +61,7 @@ func applyGuards(args []string) error {
 
 func TestClusterDoesNotSelectAContext(t *testing.T) {
 	kubeconfig, requests := mockCluster(t)
-	for _, command := range []string{"certify", "clean", "deploy", "describe", "leakscan", "recover", "remove", "upgrade check --to 2.0.4", "upgrade run --to 2.0.4"} {
+	for _, command := range []string{"certify", "clean", "deploy", "describe", "leakscan", "recover", "remove", "gate --to 2.0.4", "upgrade run --to 2.0.4"} {
 		args := append(strings.Fields(command), "--cluster", "staging", "--kubeconfig", kubeconfig, "--artifacts", t.TempDir())
 		err := applyGuards(args)
 		if ExitCode(err) != 2 || !strings.Contains(err.Error(), "--context") || !strings.Contains(err.Error(), `"prod"`) || requests.Load() > 0 {

@@ -40,21 +40,6 @@ Without --context or --kubeconfig, it deploys and tests a Vault on a local kind 
 	}, "context kubeconfig namespace token-file target manifests dry-run yes trials unseal faults hold prometheus")
 }
 
-func (c *Call) gateCommand() *cobra.Command {
-	return callWithFlags(&cobra.Command{
-		Use:   gateName,
-		Short: "Test an upgrade on a copy of your Vault, and answer GO or NO",
-		Long: `Check an upgrade and rehearse it on a copy, with one verdict. Your Vault keeps running unchanged.
-'vaultproof setup gate' prints the permissions that the gate requires.
-
-This is 'upgrade gate'. 'vaultproof upgrade gate --help' lists the less common flags.`,
-		Example: `  vaultproof gate --context staging --target target.yaml --to 2.0.4
-  vaultproof gate --manifests new.yaml --base old.yaml --certify`,
-	}, (&upgradeCall{Call: c}).gateCommand(),
-		"to context kubeconfig namespace token-file target manifests base kubernetes-version certify check-only "+
-			"allow-seal-access accepted artifacts")
-}
-
 // withProfile makes job call certify with the profile of the job's name.
 func (c *Call) withProfile(job *cobra.Command, shown string) *cobra.Command {
 	job.PreRunE = func(cmd *cobra.Command, _ []string) error {

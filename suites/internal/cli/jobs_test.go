@@ -36,7 +36,8 @@ func TestJobsKeepTheGuardsOfTheirCommands(t *testing.T) {
 		"failover --context a --seal gcpckms": "--seal selects the seal of the stack on the kind cluster",
 		"gate":                                "--to is required: for example, vaultproof gate --to 2.0.4",
 		"audti":                               "did you mean audit?",
-		"rehearse":                            "did you mean upgrade rehearse?",
+		"rehearse":                            "gate --rollout (for --manifests) or drill (for a backup)?",
+		"watch":                               "did you mean upgrade watch?",
 		"smoke":                               "did you mean certify --profile smoke?",
 	} {
 		t.Run(args, func(t *testing.T) {

@@ -33,13 +33,9 @@ type manifestFlags struct {
 
 func (m *manifestFlags) addTo(cmd *cobra.Command, usage string) {
 	cmd.Flags().StringVar(&m.path, manifestsFlag, "", usage)
-	m.addPrivilegedFlag(cmd)
+	cmd.Flags().BoolVar(&m.allowPrivileged, "allow-privileged", false, "with --manifests, also apply hostNetwork, hostPath, privileged containers and cluster-wide permissions; such pods can take over this machine")
 	cmd.Flags().BoolVar(&m.keep, "keep-sandbox", false, "with --manifests, leave Vault running afterward")
 	m.chart.addTo(cmd)
-}
-
-func (m *manifestFlags) addPrivilegedFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&m.allowPrivileged, "allow-privileged", false, "with --manifests, also apply hostNetwork, hostPath, privileged containers and cluster-wide permissions; such pods can take over this machine")
 }
 
 // usesManifests reports whether --manifests was given, even with an empty value.

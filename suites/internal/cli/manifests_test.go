@@ -38,7 +38,7 @@ spec:
 func TestManifestsRefuseAUserCluster(t *testing.T) {
 	kubeconfig, requests := mockCluster(t)
 	t.Setenv("KUBECONFIG", kubeconfig)
-	for _, command := range []string{"certify", "certify --dry-run", "upgrade rehearse --base missing.yaml"} {
+	for _, command := range []string{"certify", "certify --dry-run", "gate --rollout --base missing.yaml"} {
 		for _, selection := range [][]string{{"--kubeconfig", kubeconfig}, {"--context", "staging"}} {
 			_, _, err := execute(t, append(append(strings.Fields(command), "--manifests", "missing.yaml"), selection...)...)
 			if ExitCode(err) != exitUsage || !strings.Contains(err.Error(), "never on yours") || requests.Load() > 0 {
@@ -60,19 +60,20 @@ func TestManifestsAreRefusedBeforeAClusterIsCreated(t *testing.T) {
 		writeFile(t, ".", name, text)
 	}
 	for args, want := range map[string]string{
-		"certify --manifests=":                                     "--manifests is empty",
-		"certify --manifests empty.yaml":                           "empty.yaml",
-		"certify --manifests host.yaml":                            "--allow-privileged",
-		"certify --manifests bao.yaml":                             "docker pull quay.io/openbao/openbao:2.4.4",
-		"certify --manifests vault.yaml -n Team":                   "lowercase",
-		"certify --manifests vault.yaml --token-from-env":          "--token-from-env cannot be used with --manifests",
-		"certify --manifests vault.yaml --profile nope":            "nope",
-		"certify --keep-sandbox":                                   "--keep-sandbox requires --manifests",
-		"upgrade rehearse --manifests vault.yaml":                  "requires --base",
-		"upgrade rehearse --base vault.yaml --to 2.0.1":            "--base requires --manifests",
-		"upgrade rehearse --manifests - --base -":                  "only one of",
-		"upgrade rehearse --manifests vault.yaml --to 2.0.1":       "--to cannot be used with --manifests",
-		"upgrade rehearse --manifests host.yaml --base vault.yaml": "--allow-privileged",
+		"certify --manifests=":                                              "--manifests is empty",
+		"certify --manifests empty.yaml":                                    "empty.yaml",
+		"certify --manifests host.yaml":                                     "--allow-privileged",
+		"certify --manifests bao.yaml":                                      "docker pull quay.io/openbao/openbao:2.4.4",
+		"certify --manifests vault.yaml -n Team":                            "lowercase",
+		"certify --manifests vault.yaml --token-from-env":                   "--token-from-env cannot be used with --manifests",
+		"certify --manifests vault.yaml --profile nope":                     "nope",
+		"certify --keep-sandbox":                                            "--keep-sandbox requires --manifests",
+		"gate --rollout --manifests vault.yaml":                             "requires --base",
+		"gate --rollout --base vault.yaml --to 2.0.1":                       "--base requires --manifests",
+		"gate --rollout --manifests - --base -":                             "only one of",
+		"gate --rollout --manifests vault.yaml --to 2.0.1":                  "--to cannot be used with --manifests",
+		"gate --rollout --manifests vault.yaml --base vault.yaml --certify": "run the gate once for each",
+		"gate --rollout --to 2.0.1":                                         "--rollout requires --manifests",
 	} {
 		if out, _, err := execute(t, strings.Fields(args)...); ExitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v with exit code %d, want %q\n%s", args, err, ExitCode(err), want, out)
@@ -100,13 +101,24 @@ func TestSealChangeFailsWithoutACluster(t *testing.T) {
 	isolate(t)
 	dir := t.TempDir()
 	junit := filepath.Join(dir, "junit.xml")
-	out, _, err := execute(t, "upgrade", "rehearse", "--junit", junit, "--base", writeFile(t, dir, "old.yaml", teamVault),
+	out, _, err := execute(t, "gate", "--rollout", "--artifacts", dir, "--junit", junit, "--base", writeFile(t, dir, "old.yaml", teamVault),
 		"--manifests", writeFile(t, dir, "new.yaml", strings.Replace(teamVault, `seal "awskms"`, `seal "gcpckms"`, 1)))
 	if ExitCode(err) != exitFailed || !strings.Contains(out, ": NO\n") || !strings.Contains(out, "gcpckms") {
 		t.Errorf("got %v:\n%s", err, out)
 	}
 	if written, err := os.ReadFile(junit); err != nil || !strings.Contains(string(written), "<failure") {
 		t.Errorf("JUnit: %v:\n%s", err, written)
+	}
+	requireNoState(t)
+}
+
+func TestARolloutRefusesPrivilegedManifestsBeforeAClusterIsCreated(t *testing.T) {
+	isolate(t)
+	dir := t.TempDir()
+	host := writeFile(t, dir, "host.yaml", strings.Replace(teamVault, "hostNetwork: false", "hostNetwork: true", 1))
+	out, _, err := execute(t, "gate", "--rollout", "--artifacts", dir, "--manifests", host, "--base", host)
+	if ExitCode(err) != exitInconclusive || !strings.Contains(out, "--allow-privileged") {
+		t.Errorf("got %v:\n%s", err, out)
 	}
 	requireNoState(t)
 }

@@ -15,6 +15,8 @@ import (
 
 const referenceFile = "../../docs/commands.md"
 
+const gateAlias = "upgrade gate"
+
 var updateDocs = flag.Bool("update-docs", false, "write "+referenceFile+" instead of comparing it")
 
 func TestReferenceIsUpToDate(t *testing.T) {
@@ -33,6 +35,9 @@ func TestReferenceIsUpToDate(t *testing.T) {
 func TestExamplesAreValid(t *testing.T) {
 	for _, cmd := range allCommands(newCall(io.Discard, io.Discard).commandTree()) {
 		if name := commandName(cmd); name == "help" || strings.HasPrefix(name, "completion") { // cobra's own
+			continue
+		}
+		if commandName(cmd) == gateAlias {
 			continue
 		}
 		if cmd.Short == "" || !strings.Contains(cmd.Example, cmd.CommandPath()) {
@@ -61,6 +66,10 @@ func reference(root *cobra.Command) string {
 			}
 			for _, cmd := range slices.DeleteFunc(commands, func(*cobra.Command) bool { return !member(top) }) {
 				name := commandName(cmd)
+				if name == gateAlias {
+					fmt.Fprintf(&index, "| `%s` | The same command as [`gate`](#gate) |\n", name)
+					continue
+				}
 				fmt.Fprintf(&index, "| [`%s`](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), cmd.Short)
 				writeCommand(&details, cmd)
 			}
@@ -87,7 +96,7 @@ func writeCommand(w io.Writer, cmd *cobra.Command) {
 	}
 	head := "\n| flag | default | description |\n| --- | --- | --- |\n"
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
+		if f.Hidden && cmd.Name() != gateName && cmd.Name() != "drill" { // no other command lists their flags
 			return
 		}
 		value, usage := pflag.UnquoteUsage(f)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 )
@@ -61,6 +62,13 @@ func (c *Call) commandTree() *cobra.Command {
 		"{{if .Runnable}}", "{{if and .Runnable .HasParent}}",
 	).Replace(root.UsageTemplate()))
 	root.SetFlagErrorFunc(flagError)
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		if c.verbose { // a job hides its less common flags
+			cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = false })
+		}
+		help(cmd, args)
+	})
 
 	addGroup(root, "Test a Vault:", c.auditCommand(), c.failoverCommand(), c.gateCommand(), c.drillCommand(),
 		c.lintCommand(), c.certifyCommand())
@@ -135,7 +143,7 @@ func allCommands(cmd *cobra.Command) []*cobra.Command {
 	return all
 }
 
-// commandName is the path of a command without the program, such as "upgrade check".
+// commandName is the path of a command without the program, such as "upgrade run".
 func commandName(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }

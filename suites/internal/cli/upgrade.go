@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -19,7 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// upgradeCall is the state of a subcommand of upgrade.
+// upgradeCall is the state of the gate, the drill or a subcommand of upgrade.
 type upgradeCall struct {
 	*Call
 	check    upgrade.Options
@@ -27,29 +26,22 @@ type upgradeCall struct {
 	junit    string
 	signer   dsse.Signer // nil if the evidence is unsigned
 	recorded bool        // the step produced a result
-	// onManifests runs in place of a step that was given --manifests.
-	onManifests func(context.Context) error
 }
 
 func (c *Call) upgradeCommand() *cobra.Command {
 	u := &upgradeCall{Call: c}
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Gate, check, rehearse, run or watch an upgrade of Vault",
-		Long: `Find out whether a Vault can be upgraded to a version, and upgrade it under load.
+		Short: "Run or watch an upgrade of Vault under load",
+		Long: `Upgrade a Vault under load, after 'vaultproof gate' has answered GO. 'upgrade gate' is that same command.
 Only 'upgrade run' replaces the pods of your Vault.
 
 Exit codes: 0 go, 1 no go, 2 inconclusive, 3 infrastructure failure.`,
-		Example: "  vaultproof upgrade check --context staging --target target.yaml --to 2.0.4",
+		Example: "  vaultproof upgrade run --context staging --token-from-env --to 2.0.4 --dry-run",
 		RunE:    requireSubcommand,
 	}
-	cmd.AddCommand(u.gateCommand(), u.checkCommand(), u.rehearseCommand(), u.runCommand(), u.watchCommand())
+	cmd.AddCommand(c.gateCommand(), u.runCommand(), u.watchCommand())
 	return cmd
-}
-
-// step completes a subcommand that works on a running Vault.
-func (u *upgradeCall) step(cmd *cobra.Command, validate func() error, do func(context.Context, *target.Target) error) *cobra.Command {
-	return u.subcommand(cmd, validate, func(ctx context.Context) error { return u.onVault(ctx, do) })
 }
 
 // subcommand adds the common flags. validate, which may be nil, checks the flags and files before do is called.
@@ -68,11 +60,15 @@ func (u *upgradeCall) subcommand(cmd *cobra.Command, validate func() error, do f
 	return u.use(cmd, "cluster-name", "evidence", "key", "registry", "output")
 }
 
+// addCheckFlags adds the flags of the check, which the gate and upgrade run perform.
+func (u *upgradeCall) addCheckFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&u.check.Changes, "changes", "", "YAML `FILE` of Vault changes to check in addition to the built-in ones")
+	cmd.Flags().BoolVar(&u.check.BreakGlass, "break-glass", false, "read policies and audit devices with a root token that is generated from the unseal keys in the key store, and then revoked")
+	cmd.Flags().BoolVar(&u.check.TestPod, "test-pod", true, "start a test pod with the new image and the current configuration")
+}
+
 func (u *upgradeCall) readOptions() error {
-	// An empty --to most likely comes from an unset variable, and must not turn a rehearsal into a drill.
-	drill := u.cmd.Flags().Changed(fromSnapshotFlag) && !u.cmd.Flags().Changed("to")
-	upgradesKubernetes := uses(u.cmd, kubernetesVersionFlag) && u.cmd.Flags().Changed(kubernetesVersionFlag)
-	if u.check.To == "" && !drill && !upgradesKubernetes && !u.usesManifests() {
+	if u.check.To == "" && !u.cmd.Flags().Changed(kubernetesVersionFlag) && !u.usesManifests() {
 		return usageErrorf("--to is required: for example, %s --to 2.0.4", u.cmd.CommandPath())
 	}
 	u.check.Registry, u.check.Accepted = u.Registry, u.options.Accepted
@@ -126,31 +122,6 @@ func (u *upgradeCall) findTarget(ctx context.Context) (*target.Target, error) {
 	return t, nil
 }
 
-func (u *upgradeCall) onVault(ctx context.Context, do func(context.Context, *target.Target) error) error {
-	if u.usesManifests() {
-		return u.onManifests(ctx)
-	}
-	if err := u.requireCluster(); err != nil {
-		return err
-	}
-	t, err := u.findTarget(ctx)
-	if err != nil {
-		return coded{err, exitInfrastructure}
-	}
-	if t.Deployment != "" && u.cmd.Name() != "check" { // the check needs only the pod template
-		return coded{fmt.Errorf("this Vault runs as %s, and %s supports only a StatefulSet", t.Workload(), commandName(u.cmd)), exitInfrastructure}
-	}
-	return do(ctx, t)
-}
-
-// printStep prints the result of a step as JSON, or else its summary.
-func (u *upgradeCall) printStep[T any](result T, summary func() *report.Report) error {
-	if u.output == formatJSON {
-		return printJSON(u.Out, result)
-	}
-	return u.printSummary(summary())
-}
-
 // printSummary prints a result as text.
 func (u *upgradeCall) printSummary(r *report.Report) error {
 	if u.verbose {
@@ -189,17 +160,6 @@ func withVerdictCode(r *report.Report, verdictErr, outputErr error) error {
 	return withCode(outputErr, exitInconclusive)
 }
 
-// withAnswerCode returns the last line for an answer other than GO, with its exit code.
-func withAnswerCode(answer upgrade.Answer, no, cannotTell error) error {
-	switch answer {
-	case upgrade.Go:
-		return nil
-	case upgrade.No:
-		return coded{no, exitFailed}
-	}
-	return coded{cannotTell, exitInconclusive}
-}
-
 func (u *upgradeCall) printReport(r *report.Report) error {
 	if u.output != formatJSON {
 		return u.printSummary(r)
@@ -209,20 +169,6 @@ func (u *upgradeCall) printReport(r *report.Report) error {
 		return err
 	}
 	return printJSON(u.Out, saved)
-}
-
-// recordStep is record for a step whose report still needs the description of the Vault.
-func (u *upgradeCall) recordStep(ctx context.Context, t *target.Target, build func(report.Target) *report.Report) error {
-	if u.dryRun || u.junit == "" && u.options.Evidence == "" {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // also after Ctrl-C
-	defer cancel()
-	about, err := upgrade.About(ctx, t)
-	if err == nil {
-		err = u.record(ctx, build(about))
-	}
-	return withCode(err, exitInconclusive)
 }
 
 // recordNoResult overwrites the JUnit file, so that CI does not mistake an earlier result for this one.

@@ -21,7 +21,7 @@ func (u *upgradeCall) runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Upgrade a Vault pod by pod, under load (changes your Vault)",
-		Long: `Run 'upgrade check', then replace Vault's pods one at a time while clients read and write, and measure
+		Long: `Run the gate's check, then replace Vault's pods one at a time while clients read and write, and measure
 the outages. This command changes your Vault. With Raft storage, it first saves a snapshot for a rollback.
 Pass --dry-run to see the plan.
 
@@ -102,6 +102,24 @@ The command ends when every pod runs the new version.`,
 	})
 }
 
+// step completes a subcommand that works on the StatefulSet of a running Vault.
+func (u *upgradeCall) step(cmd *cobra.Command, validate func() error, do func(context.Context, *target.Target) error) *cobra.Command {
+	return u.subcommand(cmd, validate, func(ctx context.Context) error {
+		if err := u.requireCluster(); err != nil {
+			return err
+		}
+		t, err := u.findTarget(ctx)
+		if err != nil {
+			return coded{err, exitInfrastructure}
+		}
+		if t.Deployment != "" {
+			err := fmt.Errorf("this Vault runs as %s, and %s supports only a StatefulSet", t.Workload(), commandName(u.cmd))
+			return coded{err, exitInfrastructure}
+		}
+		return do(ctx, t)
+	})
+}
+
 func (u *upgradeCall) addLoadFlags(cmd *cobra.Command, outage *time.Duration, testLogins *bool) {
 	durationVar(cmd.Flags(), outage, "outage", 0, "longest acceptable outage for clients (default 8s, or 2m for a Vault that cannot fail over)")
 	cmd.Flags().BoolVar(testLogins, "test-logins", false, "log in at each Kubernetes auth mount before and after the upgrade, with a temporary role that grants nothing; always on for the kind cluster")
@@ -119,7 +137,7 @@ func logProgress(format string, args ...any) { slog.Info(fmt.Sprintf(format, arg
 func (u *upgradeCall) finishRollout(ctx context.Context, t *target.Target, r *rollout.Result, failed error) error {
 	if r != nil {
 		recordErr := u.recordRollout(ctx, t, r)
-		if err := u.printStep(r, r.Summary); err != nil {
+		if err := u.printRollout(r); err != nil {
 			return err
 		}
 		if recordErr != nil && failed == nil {
@@ -131,15 +149,28 @@ func (u *upgradeCall) finishRollout(ctx context.Context, t *target.Target, r *ro
 		return coded{failed, exitInfrastructure}
 	case failed != nil:
 		return coded{failed, exitInconclusive}
+	}
+	return withVerdictCode(r.Summary(), rolloutError(r), nil)
+}
+
+func (u *upgradeCall) printRollout(r *rollout.Result) error {
+	if u.output == formatJSON {
+		return printJSON(u.Out, r)
+	}
+	return u.printSummary(r.Summary())
+}
+
+// rolloutError returns the last line of an upgrade that did not pass.
+func rolloutError(r *rollout.Result) error {
+	switch {
 	case r.Answer == upgrade.Go:
 		return nil
 	case r.DryRun != nil:
-		refusal := fmt.Errorf("the upgrade from %s to %s would not start: %s", r.From, r.To, r.Reasons[0])
-		return withAnswerCode(r.Answer, refusal, refusal)
+		return fmt.Errorf("the upgrade from %s to %s would not start: %s", r.From, r.To, r.Reasons[0])
+	case r.Answer == upgrade.No:
+		return fmt.Errorf("the upgrade from %s to %s failed: %s", r.From, r.To, r.Reasons[0])
 	}
-	return withAnswerCode(r.Answer,
-		fmt.Errorf("the upgrade from %s to %s failed: %s", r.From, r.To, r.Reasons[0]),
-		fmt.Errorf("cannot determine whether the upgrade from %s to %s succeeded: %s", r.From, r.To, r.Reasons[0]))
+	return fmt.Errorf("cannot determine whether the upgrade from %s to %s succeeded: %s", r.From, r.To, r.Reasons[0])
 }
 
 // recordRollout writes the report to the artifacts, and to the files of --junit and --evidence.

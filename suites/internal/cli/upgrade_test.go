@@ -21,27 +21,26 @@ func TestInvalidUpgradeArguments(t *testing.T) {
 		code int
 		want string
 	}{
-		"no step":                       {nil, 2, "one of: check, gate, rehearse, run, watch"},
-		"an unknown step":               {[]string{"chekc", "--to", "2.0.4"}, 2, "did you mean check?"},
-		"no version":                    {[]string{"check"}, 2, "vaultproof upgrade check --to 2.0.4"},
-		"an unknown flag":               {[]string{"check", "--too", "2.0.4"}, 2, "did you mean --to?"},
-		"a flag of another step":        {[]string{"watch", "--to", "2.0.4", "--force"}, 2, `unknown flag --force for "vaultproof upgrade watch"`},
-		"an extra argument":             {[]string{"check", "--to", "2.0.4", "now"}, 2, `unexpected argument "now"`},
-		"a rehearsal without a version": {[]string{"rehearse"}, 2, "--to is required"},
-		"a drill with an empty version": {[]string{"rehearse", "--from-snapshot", broken, "--to", ""}, 2, "--to is required"},
-		"a seal secret without consent": {[]string{"rehearse", "--to", "2.0.4", "--seal-secret", "kms"}, 2, "require --allow-seal-access"},
-		"a subnet as the key service":   {[]string{"rehearse", "--to", "2.0.4", "--allow-seal-access", "--seal-address", "10.0.0.0/8"}, 2, "invalid --seal-address"},
-		"an empty snapshot name":        {[]string{"rehearse", "--from-snapshot", ""}, 2, "--from-snapshot is empty"},
-		"an empty test command":         {[]string{"rehearse", "--to", "2.0.4", "--test-command", ""}, 2, "--test-command is empty"},
-		"a drill with a test command":   {[]string{"rehearse", "--from-snapshot", broken, "--test-command", "true"}, 2, "set --to"},
-		"no such snapshot":              {[]string{"rehearse", "--from-snapshot", "/nowhere"}, 2, "invalid --from-snapshot"},
-		"a drill without a cluster":     {[]string{"rehearse", "--from-snapshot", broken}, 2, "requires --context NAME"},
-		"invalid timeout":               {[]string{"rehearse", "--to", "2.0.4", "--timeout", "7d"}, 2, "must be a positive duration"},
-		"negative timeout":              {[]string{"run", "--to", "2.0.4", "--pod-timeout", "-5m"}, 2, "must be a positive duration"},
-		"no cluster":                    {[]string{"check", "--to", "2.0.4"}, 2, "requires --context NAME or --kubeconfig FILE"},
-		"no such kubeconfig":            {[]string{"run", "--to", "2.0.4", "--kubeconfig", "/nowhere"}, 3, "/nowhere"},
-		"a broken kubeconfig":           {[]string{"rehearse", "--to", "2.0.4", "--kubeconfig", broken}, 3, broken},
-		"no evidence directory":         {[]string{"watch", "--to", "2.0.4", "--kubeconfig", "/nowhere", "--evidence", "/nowhere/e"}, 2, "the directory for evidence file /nowhere/e does not exist"},
+		"no step":                        {nil, 2, "one of: gate, run, watch"},
+		"an unknown step":                {[]string{"gaet", "--to", "2.0.4"}, 2, "did you mean gate?"},
+		"the removed check":              {[]string{"check", "--to", "2.0.4", "--test-pod=false"}, 2, "did you mean gate --check-only?"},
+		"the removed rehearsal":          {[]string{"rehearse", "--from-snapshot", broken, "--keep-sandbox"}, 2, "or drill (for a backup)?"},
+		"no version":                     {[]string{"gate"}, 2, "vaultproof upgrade gate --to 2.0.4"},
+		"an unknown flag":                {[]string{"gate", "--too", "2.0.4"}, 2, "did you mean --to?"},
+		"a flag of another step":         {[]string{"watch", "--to", "2.0.4", "--force"}, 2, `unknown flag --force for "vaultproof upgrade watch"`},
+		"an extra argument":              {[]string{"gate", "--to", "2.0.4", "now"}, 2, `unexpected argument "now"`},
+		"a backup with an empty version": {[]string{"gate", "--from-snapshot", broken, "--to", ""}, 2, "--to is required"},
+		"a seal secret without consent":  {[]string{"gate", "--to", "2.0.4", "--seal-secret", "kms"}, 2, "require --allow-seal-access"},
+		"a subnet as the key service":    {[]string{"gate", "--to", "2.0.4", "--allow-seal-access", "--seal-address", "10.0.0.0/8"}, 2, "invalid --seal-address"},
+		"an empty snapshot name":         {[]string{"gate", "--to", "2.0.4", "--from-snapshot", ""}, 2, "--from-snapshot is empty"},
+		"an empty test command":          {[]string{"gate", "--to", "2.0.4", "--test-command", ""}, 2, "--test-command is empty"},
+		"no such snapshot":               {[]string{"gate", "--to", "2.0.4", "--from-snapshot", "/nowhere"}, 2, "invalid --from-snapshot"},
+		"invalid timeout":                {[]string{"gate", "--to", "2.0.4", "--timeout", "7d"}, 2, "must be a positive duration"},
+		"negative timeout":               {[]string{"run", "--to", "2.0.4", "--pod-timeout", "-5m"}, 2, "must be a positive duration"},
+		"no cluster":                     {[]string{"gate", "--to", "2.0.4"}, 2, "requires --context NAME or --kubeconfig FILE"},
+		"no such kubeconfig":             {[]string{"run", "--to", "2.0.4", "--kubeconfig", "/nowhere"}, 3, "/nowhere"},
+		"a broken kubeconfig":            {[]string{"watch", "--to", "2.0.4", "--kubeconfig", broken}, 3, broken},
+		"no evidence directory":          {[]string{"watch", "--to", "2.0.4", "--kubeconfig", "/nowhere", "--evidence", "/nowhere/e"}, 2, "the directory for evidence file /nowhere/e does not exist"},
 	} {
 		var printedText bytes.Buffer
 		err := Run(t.Context(), append([]string{"upgrade"}, c.args...), io.Discard, &printedText)
@@ -78,13 +77,13 @@ func TestUpgradeDryRunKeepsEarlierResults(t *testing.T) {
 func TestHelpOnAStep(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, c := range map[string]struct{ has, lacks []string }{
-		"upgrade -h":          {[]string{"check       Check", "watch       Measure", "--to"}, []string{"-disks", "-force", "-digest"}},
-		"upgrade check -h":    {[]string{"upgrade check --to VERSION", "-test-pod", "-accepted", "-namespace", "-evidence"}, []string{"-disks", "-force", "-timeout"}},
-		"upgrade rehearse -h": {[]string{"-timeout", "-output"}, []string{"-test-pod", "-engine"}},
-		"upgrade run -h":      {[]string{"-force", "-pod-timeout", "-outage duration", "-test-pod", "-accepted", "default 5m0s"}, []string{"-timeout"}},
-		"upgrade watch -h":    {[]string{"-timeout", "-outage"}, []string{"-force"}},
-		"verify -h":           {[]string{"verify FILE --key PUBLIC.pem", "-profile", "-max-age", "-from", "-to", "-digest"}, []string{"-disks", "-test-pod"}},
-		"-h":                  {[]string{"Test a Vault:", "certify", "Examples:"}, []string{"-disks"}},
+		"upgrade -h":       {[]string{"gate        Test", "watch       Measure", "--to"}, []string{"-disks", "-force", "-digest"}},
+		"gate -h":          {[]string{"-check-only", "-rollout", "-accepted", "-namespace"}, []string{"-disks", "-force", "-timeout"}},
+		"gate -h -v":       {[]string{"-test-pod", "-evidence", "-timeout", "-output"}, []string{"-force", "-engine"}},
+		"upgrade run -h":   {[]string{"-force", "-pod-timeout", "-outage duration", "-test-pod", "-accepted", "default 5m0s"}, []string{"-timeout"}},
+		"upgrade watch -h": {[]string{"-timeout", "-outage"}, []string{"-force"}},
+		"verify -h":        {[]string{"verify FILE --key PUBLIC.pem", "-profile", "-max-age", "-from", "-to", "-digest"}, []string{"-disks", "-test-pod"}},
+		"-h":               {[]string{"Test a Vault:", "certify", "Examples:"}, []string{"-disks"}},
 	} {
 		var printedText bytes.Buffer
 		if err := Run(t.Context(), strings.Fields(args), &printedText, io.Discard); err != nil {

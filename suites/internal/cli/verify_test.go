@@ -130,14 +130,14 @@ func TestVerifyRefusesARunWithoutFaults(t *testing.T) {
 	}
 }
 
-// A check without a result must overwrite an earlier JUnit file.
+// A command without a result must overwrite an earlier JUnit file.
 func TestJUnitRecordsAMissingResult(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	junit := filepath.Join(t.TempDir(), "junit.xml")
 	if err := os.WriteFile(junit, []byte("all went well yesterday"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	err := Run(t.Context(), []string{"upgrade", "check", "--to", "2.0.4", "--kubeconfig", "/nowhere", "--junit", junit}, io.Discard, io.Discard)
+	err := Run(t.Context(), []string{"upgrade", "watch", "--to", "2.0.4", "--kubeconfig", "/nowhere", "--junit", junit}, io.Discard, io.Discard)
 	text, readErr := os.ReadFile(junit)
 	if readErr != nil {
 		t.Fatal(readErr)
@@ -159,7 +159,7 @@ func TestEvidenceFlags(t *testing.T) {
 		"a public key":           {[]string{"--evidence", filepath.Join(t.TempDir(), "e"), "--key", public}, "it is a public key"},
 		"a file of the user":     {[]string{"--evidence", private}, "is not an evidence file"},
 	} {
-		args := append([]string{"upgrade", "check", "--to", "2.0.4", "--kubeconfig", "/nowhere"}, c.args...)
+		args := append([]string{"gate", "--to", "2.0.4", "--kubeconfig", "/nowhere"}, c.args...)
 		if err := Run(t.Context(), args, io.Discard, io.Discard); ExitCode(err) != 2 || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

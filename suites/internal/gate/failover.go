@@ -61,6 +61,9 @@ const failoverScope = "routing to the active pod and re-unsealing after a restar
 // testOnKind runs the new manifests, unless the gate already has its answer.
 func (g *gate) testOnKind(ctx context.Context) {
 	switch {
+	case g.Rollout != nil:
+		g.notChecked(failoverScope + " with faults: replace --rollout with --certify")
+		return
 	case g.Kind == nil:
 		g.notChecked(failoverScope + ": add --certify, with --manifests")
 		return

@@ -1,4 +1,4 @@
-// Package gate implements `vaultproof upgrade gate`: it evaluates the manifests, the check, the rehearsal and the
+// Package gate implements `vaultproof gate`: it evaluates the manifests, the check, the rehearsal and the
 // failover of a change, and combines them in one report with one verdict.
 package gate
 
@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
@@ -40,6 +41,9 @@ type Options struct {
 	Rehearsal vaultcopy.Options
 	// CheckOnly omits the rehearsal.
 	CheckOnly bool
+	// Rollout, if set, replaces the check and the rehearsal. It deploys the old manifests on kind, and changes them to
+	// the new ones under load. It requires Manifests.
+	Rollout func(context.Context) (*rollout.Result, report.Target, error)
 	// Kind, if set, runs the new manifests on the kind cluster. It requires Manifests.
 	Kind *Kind
 	// RehearsalTimeout, if set, is called when the rehearsal starts, and replaces Rehearsal.Timeout.
@@ -108,7 +112,11 @@ func run(ctx context.Context, opts Options, s steps) Result {
 	if g.Manifests != nil {
 		needsCluster = g.addManifests()
 	}
-	if needsCluster {
+	switch {
+	case !needsCluster:
+	case g.Rollout != nil:
+		g.rollOut(ctx)
+	default:
 		g.testCluster(ctx)
 	}
 	g.testOnKind(ctx)
@@ -118,6 +126,9 @@ func run(ctx context.Context, opts Options, s steps) Result {
 	}
 	from, to := cmp.Or(r.Upgrade.From, "unknown"), cmp.Or(r.Upgrade.To, "unknown")
 	step := upgrade.Step{Name: "gate", From: from, To: to, Started: r.Started}
+	if g.Rollout != nil { // its evidence must not count as that of a gate, or of a check, which test the user's Vault
+		step.Name = "rehearse"
+	}
 	r.RunID, r.Profile, r.Ended = step.RunID(), step.Profile(), time.Now()
 	report.Judge(r, nil)
 	return Result{r, g.rollback}

@@ -39,6 +39,8 @@ func (g *gate) addManifests() bool {
 		Assertion: "the change of the manifests introduces no error that is not accepted",
 	})
 	switch {
+	case g.Rollout != nil:
+		return true
 	case g.Check.To == "" && len(change.Changed) == 0 && r.Upgrade.Kubernetes != "":
 		r.Upgrade.To = change.To
 		g.notChecked("the running Vault, because its image does not change")

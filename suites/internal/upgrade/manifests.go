@@ -143,7 +143,7 @@ func manifestFacts(ctx context.Context, t *target.Target) (*facts, error) {
 		f.unread[partVariables] = err.Error()
 	}
 	for _, part := range authenticatedParts {
-		f.unread[part] = "run vaultproof upgrade check on the cluster"
+		f.unread[part] = "run vaultproof gate on the cluster"
 	}
 	return f, nil
 }

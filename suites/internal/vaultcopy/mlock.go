@@ -76,5 +76,5 @@ func (m mlock) evaluate(from, to, limits string) ([]Hit, []Unread) {
 	case fails:
 		return nil, []Unread{{Part: part, Blocks: true, Why: "mlock is enabled, and Vault " + to + " can use IPC_LOCK only if its process stays root, which a copy cannot test. " + fix}}
 	}
-	return nil, []Unread{{Part: part, Why: "this Vault uses mlock, but the copies ran with " + mlockVariable + "=true; `vaultproof upgrade check` tests the real setting"}}
+	return nil, []Unread{{Part: part, Why: "this Vault uses mlock, but the copies ran with " + mlockVariable + "=true; the gate's test pod has the real setting"}}
 }

@@ -48,7 +48,7 @@ func TestStartupRulesOfReplacedStanzas(t *testing.T) {
 			d.Spec.Containers[0].Args = []string{"vault server -config=/vault/config -config=/vault/config/seal.hcl"}
 		}, nil},
 	}
-	// OPS-18 and lint use CheckConfig, and upgrade check uses check.
+	// OPS-18 and lint use CheckConfig, and the gate uses check.
 	all.run(t, func(d *deployment) Report {
 		return Report{Defects: d.CheckConfig(d.t.Context(), d.cluster, &Running{}, true).Defects}
 	})

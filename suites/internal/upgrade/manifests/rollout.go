@@ -1,5 +1,5 @@
-// Package manifests rehearses a change of a team's rendered manifests on the kind cluster, for the command
-// `vaultproof upgrade rehearse --manifests`.
+// Package manifests rolls out a change of a team's rendered manifests on the kind cluster, for
+// `vaultproof gate --rollout`.
 package manifests
 
 import (
@@ -17,17 +17,18 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
 
-// Rehearsal is a planned change from the manifests of a sandbox to newer ones.
-type Rehearsal struct {
+// Rollout is a planned change from the manifests of a sandbox to newer ones.
+type Rollout struct {
 	Sandbox *sandbox.Sandbox
 	Upgrade *sandbox.Upgrade
 	// Logf prints a line of progress.
 	Logf func(format string, args ...any)
 }
 
-// Run deploys the old manifests, stores data, changes to the new manifests under load, and adds what it finds to result.
-// Only a failure with the new manifests is a NO. It returns the description of the Vault; the caller removes the sandbox.
-func (r Rehearsal) Run(ctx context.Context, result *rollout.Result) (about report.Target) {
+// Run deploys the old manifests, stores data, and changes to the new manifests under load. Only a failure with the new
+// manifests is a NO. It also returns the description of the Vault; the caller removes the sandbox.
+func (r Rollout) Run(ctx context.Context) (result *rollout.Result, about report.Target) {
+	result = rollout.NewRehearsal()
 	for _, hidden := range r.Upgrade.Unrehearsed {
 		result.Object(upgrade.Unsure, hidden)
 	}
@@ -35,10 +36,10 @@ func (r Rehearsal) Run(ctx context.Context, result *rollout.Result) (about repor
 		result.Object(upgrade.Unsure, upgrade.Why(err))
 	}
 	result.Substitutions = r.Upgrade.Substitutions()
-	return about
+	return result, about
 }
 
-func (r Rehearsal) run(ctx context.Context, result *rollout.Result, about *report.Target) error {
+func (r Rollout) run(ctx context.Context, result *rollout.Result, about *report.Target) error {
 	r.Logf("deploying the old manifests")
 	if err := r.Sandbox.Deploy(ctx); err != nil {
 		return fmt.Errorf("the old manifests did not start: %w", err)
@@ -80,13 +81,10 @@ func (r Rehearsal) run(ctx context.Context, result *rollout.Result, about *repor
 		return fmt.Errorf("verifying the test data: %w", err)
 	}
 	result.Notes = append(result.Notes, fmt.Sprintf("%d secrets, a policy, a token and a transit key from before the change were verified", secretCount))
-	if result.From != result.To {
-		result.Notes = append(result.Notes, "the rehearsal used test data: run `vaultproof upgrade check` on your Vault for changes that depend on your own")
-	}
 	return nil
 }
 
-func (r Rehearsal) apply(ctx context.Context) error {
+func (r Rollout) apply(ctx context.Context) error {
 	err := r.Upgrade.Apply(ctx)
 	if errors.Is(err, sandbox.ErrManifests) {
 		return fmt.Errorf("%w: %w", rollout.ErrRejected, err)

@@ -13,28 +13,38 @@ import (
 // Report converts the result to a report with a verdict. It includes the findings of the check, whether or not they
 // are accepted.
 func (r *Result) Report(of report.Target) *report.Report {
-	step := upgrade.Step{Name: r.step, From: r.From, To: r.To, Started: r.started, Ended: time.Now(), Checks: r.checks()}
-	if r.step != rehearseStep {
-		step.Upgrade = r.impact()
-	}
+	all := &report.Report{Upgrade: r.impact()}
+	r.AddTo(all)
+	step := upgrade.Step{Name: r.step, From: r.From, To: r.To, Started: r.started, Ended: time.Now(), Checks: all.Checks, Upgrade: all.Upgrade}
 	if r.Check != nil {
 		var checked []report.Check
 		checked, step.Accepted = r.Check.Section()
 		step.Checks, step.Upgrade.NotChecked = append(step.Checks, checked...), r.Check.Limits()
 	}
 	evaluated := step.Report(of)
-	evaluated.Substitutions = r.Substitutions
+	evaluated.Remarks, evaluated.Conditions = all.Remarks, all.Conditions
+	return evaluated
+}
+
+// AddTo adds the checks of the upgrade itself, its steps and its notes to a report.
+func (r *Result) AddTo(all *report.Report) {
+	all.Checks, all.Substitutions = append(all.Checks, r.checks()...), r.Substitutions
 	for _, s := range r.Steps {
-		evaluated.Remarks = append(evaluated.Remarks, clock(s.Began)+" "+s.String())
+		all.Remarks = append(all.Remarks, clock(s.Began)+" "+s.String())
 	}
-	evaluated.Remarks = append(evaluated.Remarks, r.Notes...)
+	all.Remarks = append(all.Remarks, r.Notes...)
+	if c := r.Clients; c != nil {
+		all.Upgrade.Writes, all.Upgrade.LostWrites = c.Acknowledged, len(c.Lost)
+	}
+	if !all.Upgrade.Performed { // otherwise the report has the longest outage
+		all.Remarks = append(all.Remarks, r.Clients.lines()...)
+	}
 	if r.Snapshot != "" {
-		evaluated.Remarks = append(evaluated.Remarks, "the snapshot for a rollback is "+r.Snapshot)
+		all.Remarks = append(all.Remarks, "the snapshot for a rollback is "+r.Snapshot)
 	}
 	if r.Answer == upgrade.Go && len(r.Overridden) > 0 {
-		evaluated.Conditions = []string{"The upgrade itself succeeded, but it was started with --force"}
+		all.Conditions = []string{"The upgrade itself succeeded, but it was started with --force"}
 	}
-	return evaluated
 }
 
 func (r *Result) checks() []report.Check {
@@ -58,7 +68,7 @@ func (r *Result) checks() []report.Check {
 		return []report.Check{own}
 	}
 	overridden := []upgrade.Hit{{Where: "started with --force", What: strings.Join(r.Overridden, "; ")}}
-	forced := upgrade.Proof("upgrade-check", "upgrade check returns GO", overridden, "")
+	forced := upgrade.Proof("upgrade-check", "the check answers GO", overridden, "")
 	forced.Advice = &report.Advice{Problem: "the upgrade was started despite objections"}
 	return []report.Check{own, forced}
 }

@@ -99,7 +99,7 @@ func Run(ctx context.Context, v *measure.Vault, opts Options) (*Result, error) {
 		r.DryRun = &Plan{Context: v.Target.Cluster.Context, Server: v.Config.Host, Namespace: v.Namespace, StatefulSet: v.StatefulSet}
 	}
 	if answer := checked.Answer(); answer != upgrade.Go {
-		r.Object(answer, "upgrade check returned "+strings.ToUpper(string(answer))+": "+objections(checked))
+		r.Object(answer, "the check before the upgrade returned "+strings.ToUpper(string(answer))+": "+objections(checked))
 	}
 	if len(s.pending) > 0 {
 		r.Object(upgrade.Unsure, fmt.Sprintf("the upgrade would also apply an unrelated pending change to %s: "+

@@ -43,8 +43,6 @@ func (r *Result) Summary() *report.Report {
 	case r.DryRun != nil:
 		title, forced, text.Lead = "Dry run of the upgrade", "Would start", "Nothing was changed."
 		text.Lists = r.DryRun.lists()
-	case r.step == rehearseStep:
-		title = "Rehearsal of the upgrade"
 	case r.Answer == upgrade.Go && r.Clients == nil:
 		text.Lead = "No pod was replaced."
 	}
@@ -55,7 +53,6 @@ func (r *Result) Summary() *report.Report {
 		listOf("Steps, with the time until Vault was healthy again", r.Steps,
 			func(s Step) string { return clock(s.Began) + "  " + s.String() }),
 		listOf("Pod versions and labels", r.Changes, Change.String),
-		listOf("Substitutions", r.Substitutions, report.Substitution.String),
 	)
 	if r.Snapshot != "" {
 		text.Lists = append(text.Lists, report.TextList{Title: "Snapshot for a rollback", Items: []string{r.Snapshot}})
