@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 func (u *upgradeCall) runCommand() *cobra.Command {
@@ -181,7 +182,7 @@ func (u *upgradeCall) recordRollout(ctx context.Context, t *target.Target, r *ro
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // also after Ctrl-C
 	defer cancel()
 	// The report and the rollback matter most if the cluster fails, so only the evidence requires the images.
-	about, aboutErr := upgrade.About(ctx, t)
+	about, aboutErr := vaultversion.About(ctx, t)
 	evaluated := r.Report(about)
 	if err := r.WriteReport(u.Artifacts, evaluated); err != nil { // the output then has the rollback
 		slog.Warn("cannot write the report", "error", err.Error())

@@ -11,8 +11,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // DefaultMaxAge lets a daily backup be late, but not stop.
@@ -58,7 +60,7 @@ func InCluster(ctx context.Context, opts Options, cluster report.Target, find fu
 		return d.report(ctx, nil, err)
 	}
 	defer d.Rehearsal.Archive.Close()
-	result, err := vaultcopy.Rehearse(ctx, t, d.Rehearsal)
+	result, err := vaultcopy.Run(ctx, t, d.Rehearsal)
 	return d.report(ctx, result, err)
 }
 
@@ -83,13 +85,13 @@ func FromManifests(ctx context.Context, opts Options, about report.Target, deplo
 	d.limits = append(d.limits, "what differs on kind, such as your nodes, volumes and unsealer, and the time to create a cluster")
 	deployErr := deploy(func(t *target.Target) {
 		d.describe(ctx, t)
-		result, err = vaultcopy.Rehearse(ctx, t, d.Rehearsal)
+		result, err = vaultcopy.Run(ctx, t, d.Rehearsal)
 	})
 	return d.report(ctx, result, cmp.Or(err, deployErr))
 }
 
 func (d *drill) describe(ctx context.Context, t *target.Target) {
-	about, _ := upgrade.About(ctx, t) // the rehearsal reports why Vault does not respond
+	about, _ := vaultversion.About(ctx, t) // the rehearsal reports why Vault does not respond
 	about.Context = d.about.Context
 	d.about = about
 }
@@ -102,9 +104,9 @@ func (d *drill) report(ctx context.Context, result *vaultcopy.Result, err error)
 		r = result.Summary()
 		r.Upgrade.NotChecked = append(d.limits, r.Upgrade.NotChecked...)
 	case errors.Is(err, vaultcopy.ErrCluster) && ctx.Err() == nil:
-		r.Broken = upgrade.Why(err)
+		r.Broken = errortext.Why(err)
 	default:
-		r.Checks = []report.Check{upgrade.Proof(vaultcopy.DrillID, "the drill produces a result", nil, upgrade.Why(err))}
+		r.Checks = []report.Check{upgrade.Proof(vaultcopy.DrillID, "the drill produces a result", nil, errortext.Why(err))}
 	}
 	if result == nil && ctx.Err() != nil {
 		r.Interrupted = context.Cause(ctx).Error()

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -81,7 +82,7 @@ func (g *gate) testOnKind(ctx context.Context) {
 	}
 	tested, err := g.runOnKind(ctx, request)
 	if err != nil {
-		g.noResult(failoverStep, fmt.Errorf("the manifests did not run on kind: %s", upgrade.Why(err)))
+		g.noResult(failoverStep, fmt.Errorf("the manifests did not run on kind: %s", errortext.Why(err)))
 		g.notChecked(failoverScope)
 		return
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/maintenance"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
@@ -97,7 +98,7 @@ type gate struct {
 
 // Run evaluates a change without changing Vault. A step that fails is part of the result, so there is always a report.
 func Run(ctx context.Context, opts Options) Result {
-	return run(ctx, opts, steps{preflight, upgrade.Check, vaultcopy.Rehearse})
+	return run(ctx, opts, steps{preflight, upgrade.Check, vaultcopy.Run})
 }
 
 func run(ctx context.Context, opts Options, s steps) Result {
@@ -159,7 +160,7 @@ var (
 
 // noResult records why a step has no result. A failure of the cluster does not replace the answer NO.
 func (g *gate) noResult(step report.Check, err error) {
-	step.Status, step.Reason = report.Inconclusive, upgrade.Why(err)
+	step.Status, step.Reason = report.Inconclusive, errortext.Why(err)
 	if (errors.Is(err, upgrade.ErrCluster) || errors.Is(err, vaultcopy.ErrCluster)) && !g.blocked() {
 		g.report.Broken = step.Reason
 		return
@@ -175,7 +176,7 @@ func (g *gate) testCluster(ctx context.Context) {
 		g.noResult(checkStep, err)
 		return
 	case err != nil:
-		g.report.Broken = upgrade.Why(err)
+		g.report.Broken = errortext.Why(err)
 		return
 	}
 	g.report.Target = report.Target{Cluster: vault.ClusterName, Context: vault.Cluster.Context, Namespace: vault.Namespace}
@@ -188,8 +189,8 @@ func (g *gate) testCluster(ctx context.Context) {
 		cannotRehearse = g.preflight(ctx, vault, g.Rehearsal)
 	}
 	if cannotRehearse != nil {
-		slog.Warn("the rehearsal cannot run", "reason", upgrade.Why(cannotRehearse))
-		g.noResult(rehearsalStep, fmt.Errorf("the rehearsal cannot run: %s", upgrade.Why(cannotRehearse)))
+		slog.Warn("the rehearsal cannot run", "reason", errortext.Why(cannotRehearse))
+		g.noResult(rehearsalStep, fmt.Errorf("the rehearsal cannot run: %s", errortext.Why(cannotRehearse)))
 	}
 
 	slog.Info("checking the upgrade", "to", g.Check.To)

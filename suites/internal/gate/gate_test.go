@@ -42,7 +42,7 @@ func healthy() *cluster {
 		Selector: "component=server", Storage: "raft", Claims: []string{"data-vault-0"}, Snapshot: "before-upgrade.snap",
 	}
 	return &cluster{
-		checked: &upgrade.Result{From: "1.21.4", To: "2.0.4", Image: "hashicorp/vault:2.0.4", Twin: &upgrade.TestPodResult{Version: "2.0.4"}},
+		checked: &upgrade.Result{From: "1.21.4", To: "2.0.4", Image: "hashicorp/vault:2.0.4", TestPod: &upgrade.TestPodResult{Version: "2.0.4"}},
 		rehearsed: &vaultcopy.Result{
 			From: "1.21.4", To: "2.0.4", Outage: 2.7, New: vaultcopy.Trial{Open: 12, Whole: 30}, Back: vaultcopy.Trial{Open: 11.5, Whole: 30},
 			Runbook: append([]runbook.Step{vault.Before()}, vault.Back()...),
@@ -118,7 +118,7 @@ func TestOneVerdictForAllSteps(t *testing.T) {
 		"a permission is missing": {
 			change: func(c *cluster) { c.preflightErr = denied }, exitCode: 2, ran: checked, text: "the rehearsal cannot run: permission denied",
 		},
-		"the check is incomplete": {change: func(c *cluster) { c.checked.Twin.Untried = "no image" }, exitCode: 2, ran: rehearsed, text: "no image"},
+		"the check is incomplete": {change: func(c *cluster) { c.checked.TestPod.Untried = "no image" }, exitCode: 2, ran: rehearsed, text: "no image"},
 		"the check fails":         {change: func(c *cluster) { c.checkErr = denied }, exitCode: 2, ran: checked, text: "permission denied"},
 		"no cluster is selected":  {change: func(c *cluster) { c.findErr = ErrNoCluster }, exitCode: 2, text: "no cluster is selected"},
 		"no Vault is found":       {change: func(c *cluster) { c.findErr = errors.New("no Vault") }, exitCode: 3, text: "no Vault"},

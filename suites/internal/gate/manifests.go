@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 const manifestsArea = "manifests"
@@ -20,7 +21,7 @@ const manifestsArea = "manifests"
 func (g *gate) addManifests() bool {
 	r, change := g.report, g.Manifests.Upgrade
 	r.Upgrade.From, r.Upgrade.Changed = change.From, change.Changed
-	if g.Check.To == "" && upgrade.IsVersion(change.To) {
+	if g.Check.To == "" && vaultversion.IsVersion(change.To) {
 		g.Check.To, r.Upgrade.To = cmp.Or(change.Image, change.To), change.To
 	}
 	g.addLintFindings()
@@ -49,12 +50,12 @@ func (g *gate) addManifests() bool {
 		g.noResult(checkStep, errors.New("cannot determine whether Vault's version changes: "+
 			"use a version as the tag of its image, or pass --to"))
 		return false
-	case g.Check.To == change.From && (change.To == change.From || !upgrade.IsVersion(change.To)):
+	case g.Check.To == change.From && (change.To == change.From || !vaultversion.IsVersion(change.To)):
 		g.notChecked("the running Vault, because Vault stays at version %s; "+
 			"to test another image of that version, pass it as --to", change.From)
 		return false
-	case upgrade.IsVersion(change.To) && change.To != change.From && change.To != g.Check.To &&
-		!upgrade.NamesImage(g.Check.To):
+	case vaultversion.IsVersion(change.To) && change.To != change.From && change.To != g.Check.To &&
+		!vaultversion.NamesImage(g.Check.To):
 		g.notChecked("version %s of the new manifests on the running Vault, because --to selects %s", change.To, g.Check.To)
 	}
 	g.notChecked("the new manifests with your data: the check and the rehearsal use the deployed configuration with the new image")

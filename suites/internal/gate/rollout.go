@@ -3,7 +3,7 @@ package gate
 import (
 	"context"
 
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // rollOut tests the change of the manifests with test data on kind, in place of the check and the rehearsal.
@@ -17,7 +17,7 @@ func (g *gate) rollOut(ctx context.Context) {
 		return
 	}
 	r.Target = about
-	if upgrade.IsVersion(result.To) {
+	if vaultversion.IsVersion(result.To) {
 		r.Upgrade.From, r.Upgrade.To = result.From, result.To
 	}
 	result.AddTo(r)

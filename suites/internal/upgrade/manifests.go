@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // The checks that only manifests have.
@@ -83,7 +84,7 @@ func CheckManifests(ctx context.Context, base, next *target.Target, to string, c
 	}
 	r := &Result{Product: current.product(), ToProduct: found.product(), From: current.version, To: found.version}
 	if to != "" {
-		image, err := ImageFor(found.image, to)
+		image, err := vaultversion.ImageFor(found.image, to)
 		if err != nil {
 			return nil, err
 		}
@@ -162,13 +163,13 @@ func (m *ManifestResult) compareVersions(r *Result, found *facts, changes []Chan
 		m.Checks = append(m.Checks, unlistedCheck.check(report.Skipped, m.Uncovered))
 		return nil
 	case r.Product == r.ToProduct && to.LessThan(from) && requested:
-		return older(to.String(), r.From)
+		return vaultversion.NotOlder(r.From, to.String())
 	case r.Product == r.ToProduct && to.LessThan(from):
 		m.add(downgradeCheck, "the new version is older, and Vault does not support a downgrade", "restore a snapshot that was taken before the upgrade",
 			[]Hit{{"container " + found.container, fmt.Sprintf("its image changes from %s to %s", r.From, r.To), causeOf(r.From, r.To)}})
 		return nil
 	}
-	r.judge(changes, found, from, to)
+	r.classifyAll(changes, found, from, to)
 	m.Uncovered = r.uncovered(from, to)
 	// OPS-18 reports an invalid configuration.
 	m.Findings = slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return f.ID == configurationID })

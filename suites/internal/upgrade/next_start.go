@@ -2,14 +2,13 @@ package upgrade
 
 import (
 	"context"
-	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
 )
 
 // NextStartID identifies the check of what a restarted pod would load.
@@ -27,23 +26,9 @@ func (f *facts) readNextStart(ctx context.Context, t *target.Target) error {
 		return err
 	}
 	f.podNamespace, f.objects, f.pod.Volumes = next.Namespace, next.Contents, next.Spec.Volumes
-	if f.config, err = configuration(ctx, t); err == nil {
-		return nil
-	}
-	// The configuration may be in a template of an init container, or in a variable from an object. A template that
-	// is not valid HCL is no defect, but it cannot be searched.
-	config := next.Config()
-	if config.Incomplete != nil || slices.ContainsFunc(config.Files, unparsable) {
-		return err
-	}
-	f.config = map[string]string{}
-	for _, file := range config.Files {
-		f.config[file.Name()] = string(file.Data)
-	}
-	return nil
+	f.config, err = standalone.ReadConfig(ctx, t, next)
+	return err
 }
-
-func unparsable(f podspec.File) bool { return !parses(string(f.Data)) }
 
 // nextStart returns what a restarted pod would get.
 func (f *facts) nextStart() *nextstart.Start {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // Section returns the checks and the acceptances for a report that has other steps too. Unlike in [Result.Report], a
@@ -23,8 +24,8 @@ func (r *Result) Section() ([]report.Check, []report.Acceptance) {
 			checks[i].Advice = r.Findings[at].remediation()
 		}
 		for j, f := range c.Findings {
-			if c.ID == newVersionID && r.Twin != nil && j < len(r.Twin.Refused) {
-				c.Findings[j].Confirms = r.predictedBy(r.Twin.Refused[j])
+			if c.ID == newVersionID && r.TestPod != nil && j < len(r.TestPod.Refused) {
+				c.Findings[j].Confirms = r.predictedBy(r.TestPod.Refused[j])
 			}
 			if f.Cause == c.ID+uncheckedCause {
 				c.Findings[j].Advice = &report.Advice{Problem: "not fully checked: " + c.Assertion}
@@ -59,7 +60,7 @@ func (r *Result) predictedBy(refused Hit) string {
 
 // Limits lists what was not checked, in addition to the checks without a result.
 func (r *Result) Limits() (limits []string) {
-	if r.Twin == nil {
+	if r.TestPod == nil {
 		limits = append(limits, "whether the new image accepts this Vault's configuration, because the test pod is turned off")
 	}
 	for _, u := range r.Unread {
@@ -82,7 +83,8 @@ func (c Change) remediation() *report.Advice {
 func AdviceFor(id, from, to string) *report.Advice {
 	changes, _ := Changes("") // the embedded list is valid
 	at := slices.IndexFunc(changes, func(c Change) bool { return c.ID == id })
-	if at < 0 || !changes[at].Between(from, to) {
+	versions, err := vaultversion.ParseAll(from, to)
+	if at < 0 || err != nil || !changes[at].Concerns(versions[0], versions[1]) {
 		return nil
 	}
 	return changes[at].remediation()
@@ -107,7 +109,7 @@ func (r *Result) PreventsStart() bool {
 	if r.Answer() != No {
 		return false
 	}
-	if r.Twin != nil && r.Twin.Version == "" && len(r.Twin.Refused) > 0 {
+	if r.TestPod != nil && r.TestPod.Version == "" && len(r.TestPod.Refused) > 0 {
 		return true
 	}
 	evaluated := r.Report()
@@ -119,7 +121,7 @@ func (r *Result) PreventsStart() bool {
 // LacksPermissions reports whether the answer is CANNOT TELL, and a denied request is one of the reasons.
 func (r *Result) LacksPermissions() bool {
 	denied := slices.ContainsFunc(r.Unread, func(u Unread) bool { return u.Blocks && u.denied })
-	return r.Answer() == Unsure && (denied || r.Twin != nil && r.Twin.denied)
+	return r.Answer() == Unsure && (denied || r.TestPod != nil && r.TestPod.denied)
 }
 
 // Summary returns the result for [report.Summary].
@@ -148,9 +150,9 @@ func (r *Result) Summary() *report.Report {
 	if note := r.Maintenance().Note; note != "" {
 		s.Remarks = append(s.Remarks, note)
 	}
-	if r.Twin != nil {
-		s.Remarks = append(s.Remarks, r.Twin.notes()...)
-		differences := report.TextList{Title: "The test pod differed from the next restart", Items: r.Twin.Replaced}
+	if r.TestPod != nil {
+		s.Remarks = append(s.Remarks, r.TestPod.notes()...)
+		differences := report.TextList{Title: "The test pod differed from the next restart", Items: r.TestPod.Replaced}
 		s.Upgrade.Text.Lists = append(s.Upgrade.Text.Lists, differences)
 	}
 	return s

@@ -35,7 +35,7 @@ func TestOnlyADenialIsAMissingPermission(t *testing.T) {
 	for cause, want := range map[error]bool{&api.ResponseError{StatusCode: http.StatusForbidden}: true, errors.New("timeout"): false} {
 		found, r := &facts{unread: map[part]string{}}, &Result{}
 		found.note(partPolicies, cause)
-		r.judge(changes, found, version.MustParseGeneric("1.21.4"), version.MustParseGeneric("2.0.4"))
+		r.classifyAll(changes, found, version.MustParseGeneric("1.21.4"), version.MustParseGeneric("2.0.4"))
 		g.Expect(r.Answer()).To(Equal(Unsure))
 		g.Expect(r.LacksPermissions()).To(Equal(want), "%v", cause)
 	}
@@ -58,7 +58,7 @@ func TestTheTestPodConfirmsWhatASearchPredicts(t *testing.T) {
 	})
 	for cause, want := range map[string]string{"startup": "image-ipc-lock", "policy/ci": "duplicate-policy-attributes", "policy/other": ""} {
 		r := judged(t, found, "1.20.4", "2.0.1")
-		r.Twin = &TestPodResult{Refused: []Hit{{cause: causeOf(cause)}}}
+		r.TestPod = &TestPodResult{Refused: []Hit{{cause: causeOf(cause)}}}
 		checks, _ := r.Section()
 		NewWithT(t).Expect(checks).To(ContainElement(And(
 			HaveField("ID", newVersionID), HaveField("Findings", ConsistOf(HaveField("Confirms", want))),

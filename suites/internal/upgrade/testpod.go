@@ -19,8 +19,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
 )
 
 const (
@@ -51,7 +53,7 @@ type TestPodResult struct {
 	// Replaced lists how the test pod differs from the next restart of a Vault pod.
 	Replaced []string `json:"replaced,omitempty"`
 
-	sameConfig bool // see Pod
+	sameConfig bool // see standalone.Pod
 	denied     bool // the kubeconfig user lacks a permission
 }
 
@@ -63,14 +65,11 @@ type testPod struct {
 	pod          string
 	image        string // image ID, set when the pod runs
 	neighborsErr error  // why the neighbor pods could not be created
-	made         *Pod
+	made         *standalone.Pod
 }
 
 // skipTestPodHint is the advice for a Vault for which no test pod can be created.
 const skipTestPodHint = "skip the test pod with --test-pod=false, or list new-version in the --accepted file"
-
-// errConfigUnavailable means that no cluster object holds the configuration in the form that Vault loads.
-var errConfigUnavailable = errors.New("a test pod cannot get this Vault's configuration")
 
 // unstartable explains why no test pod can be started, or returns "" if one can.
 func (f *facts) unstartable(image string) string {
@@ -148,15 +147,15 @@ func try(ctx context.Context, t *target.Target, found *facts, image string, witn
 	}()
 	result.ImageID = tw.image
 	if tw.job != nil {
-		result.Replaced, result.sameConfig = tw.made.Replaced, tw.made.sameConfig
+		result.Replaced, result.sameConfig = tw.made.Replaced, tw.made.SameConfig
 	}
 	if err == nil {
 		err = tw.tried(ctx, found, result, witness)
 	}
 	if err != nil {
-		result.Untried, result.denied = Why(err), apierrors.IsForbidden(err)
+		result.Untried, result.denied = errortext.Why(err), apierrors.IsForbidden(err)
 	}
-	if errors.Is(err, errConfigUnavailable) {
+	if errors.Is(err, standalone.ErrConfigUnavailable) {
 		result.Untried += ": " + skipTestPodHint
 	}
 	return result
@@ -180,7 +179,7 @@ func (tw *testPod) tried(ctx context.Context, found *facts, result *TestPodResul
 
 // start creates the test pod's objects. A Job owns them all, so deleting it or letting it expire removes them.
 func (tw *testPod) start(ctx context.Context, found *facts, image string, witness bool) error {
-	made, err := manifest(tw.target, found, image)
+	made, err := standalone.Build(found.nextStart(), found.config, tw.target.Scheme(), image)
 	if err != nil {
 		return err
 	}
@@ -192,7 +191,7 @@ func (tw *testPod) start(ctx context.Context, found *facts, image string, witnes
 		return err
 	}
 	if !equality.Semantic.DeepEqual(unfitted, &made.Spec) {
-		made.replace("user and group IDs: assigned by OpenShift")
+		made.Replaced = append(made.Replaced, "user and group IDs: assigned by OpenShift")
 	}
 	made.UseFiles(name)
 	namespace := tw.target.Namespace

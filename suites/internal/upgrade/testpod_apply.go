@@ -19,7 +19,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
 )
 
 // responseTimeout is the time allowed for a running Vault to respond, and to become active after it is unsealed.
@@ -40,7 +42,7 @@ func (tw *testPod) offer(ctx context.Context, found *facts, result *TestPodResul
 		c := found.vault()
 		cause := causeOf("startup").With(digest(found.config, c.Command, c.Args, c.Env, c.EnvFrom, c.SecurityContext, found.pod.SecurityContext))
 		result.Refused = append(result.Refused, Hit{cause: cause, Where: "the test pod", What: "Vault exited during startup; " +
-			LastWords(ctx, tw.target.Client, tw.target.Namespace, tw.pod, tw.target.Container)})
+			errortext.LastWords(ctx, tw.target.Client, tw.target.Namespace, tw.pod, tw.target.Container)})
 		return nil
 	}
 	if err != nil {
@@ -58,7 +60,7 @@ func (tw *testPod) offer(ctx context.Context, found *facts, result *TestPodResul
 
 // client connects to the test pod through the API server and trusts only its certificate.
 func (tw *testPod) client() (*api.Client, func(), error) {
-	return Client(tw.made.CA, tw.target.Scheme(), func(ctx context.Context) (net.Conn, error) {
+	return standalone.Client(tw.made.CA, tw.target.Scheme(), func(ctx context.Context) (net.Conn, error) {
 		return tw.target.DialPod(ctx, tw.pod, target.VaultPort)
 	})
 }
@@ -121,7 +123,7 @@ func (r *TestPodResult) take(where string, cause conformance.Cause, err error) {
 		return
 	}
 	if _, ok := errors.AsType[*api.ResponseError](err); ok {
-		r.Refused = append(r.Refused, Hit{Where: where, What: Why(err), cause: cause})
+		r.Refused = append(r.Refused, Hit{Where: where, What: errortext.Why(err), cause: cause})
 		return
 	}
 	r.Untried = fmt.Sprintf("testing %s: %v", where, err)

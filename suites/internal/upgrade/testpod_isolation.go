@@ -13,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
 )
@@ -72,11 +73,11 @@ func (tw *testPod) startNeighbors(ctx context.Context, image string, pull []core
 // reached explains why the test pod's isolation could not be confirmed, or returns "" if it was.
 func (tw *testPod) reached(ctx context.Context) string {
 	if tw.neighborsErr != nil {
-		return "cannot create the pods that verify isolation: " + Why(tw.neighborsErr)
+		return "cannot create the pods that verify isolation: " + errortext.Why(tw.neighborsErr)
 	}
 	near, err := tw.namespacePods().Await(ctx, tw.job.Name+"-"+neighbors, 2, neighborsTimeout)
 	if err != nil {
-		return "the pods that verify isolation did not start: " + Why(err)
+		return "the pods that verify isolation did not start: " + errortext.Why(err)
 	}
 	if len(near) < 2 {
 		return "pod " + near[0].Name + ", which verifies isolation, exited"
@@ -88,7 +89,7 @@ func (tw *testPod) reached(ctx context.Context) string {
 	case err == nil:
 		return ""
 	case errors.Is(err, isolation.ErrOpen):
-		return Why(err)
+		return errortext.Why(err)
 	}
-	return fmt.Sprintf("the isolation test failed to run: %s", Why(err))
+	return fmt.Sprintf("the isolation test failed to run: %s", errortext.Why(err))
 }

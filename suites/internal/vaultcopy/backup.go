@@ -11,7 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 )
 
 // Backup describes the snapshot file that a rehearsal restored instead of taking a snapshot.
@@ -61,7 +61,7 @@ func (c *raftCopy) logIn(ctx context.Context, o *original) (token string, err er
 				failure = err
 			}
 		}
-		return fmt.Errorf("%w (%s): provide the unseal or recovery keys, or an admin token that is older than the snapshot and still valid", errNoAccess, upgrade.Why(failure))
+		return fmt.Errorf("%w (%s): provide the unseal or recovery keys, or an admin token that is older than the snapshot and still valid", errNoAccess, errortext.Why(failure))
 	})
 	return token, err
 }
@@ -84,7 +84,7 @@ func (c *raftCopy) survey(ctx context.Context, token string) (has *inventory, er
 	err = c.withClient(c.names[0], token, func(client *api.Client) error {
 		self, err := client.Auth().Token().LookupSelfWithContext(ctx)
 		if err != nil {
-			return fmt.Errorf("%w: %s", errNoAccess, upgrade.Why(err))
+			return fmt.Errorf("%w: %s", errNoAccess, errortext.Why(err))
 		}
 		before, err := takeWithRetry(ctx, client, nil)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 )
 
 // stableEntries returns the entries that are equal in two readings of a Vault. An entry that changed between them may
@@ -48,7 +48,7 @@ func compare(original, copied *inventory) []difference {
 			continue
 		}
 		if err := copied.unread[p]; err != nil {
-			found = append(found, difference{part: p, what: "cannot read them from the copy: " + upgrade.Why(err)})
+			found = append(found, difference{part: p, what: "cannot read them from the copy: " + errortext.Why(err)})
 			continue
 		}
 		for _, name := range slices.Sorted(maps.Keys(original.has[p])) {

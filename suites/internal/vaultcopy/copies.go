@@ -18,9 +18,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
 )
 
 const (
@@ -56,7 +57,7 @@ func (o *original) copySize() int {
 
 // newCopies starts pods on an image with the original's configuration.
 func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, image string) (*copies, error) {
-	pod, err := upgrade.NewPod(ctx, p.t, image)
+	pod, err := standalone.NewPod(ctx, p.t, image)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +175,7 @@ func (c *copies) reachable(ctx context.Context) error { return c.t.Reach(ctx) }
 
 // lastWords returns the errors at the end of a pod's log.
 func (c *copies) lastWords(ctx context.Context, pod string) string {
-	words := upgrade.LastWords(ctx, c.t.Client, c.name, pod, c.pods[0].Spec.Containers[0].Name)
+	words := errortext.LastWords(ctx, c.t.Client, c.name, pod, c.pods[0].Spec.Containers[0].Name)
 	if c.seal != nil {
 		return c.seal.issued.redact(words)
 	}

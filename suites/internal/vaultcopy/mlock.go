@@ -10,7 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 const (
@@ -19,14 +20,15 @@ const (
 	ipcLock       = corev1.Capability("IPC_LOCK")
 )
 
+// The first release of each line that has a change.
 var (
 	// mlockRequired: with Raft storage, Vault does not start unless disable_mlock is set.
-	mlockRequired = upgrade.Change{Introduced: []string{"1.20.0"}}
+	mlockRequired = []string{"1.20.0"}
 	// capabilityRemoved: the binary in the official image has no file capability, so IPC_LOCK has no effect on it.
-	capabilityRemoved = upgrade.Change{Introduced: []string{"1.19.18", "1.20.12", "1.21.7", "2.0.2"}}
-
-	unlimitedMemlock = regexp.MustCompile(`(?m)^Max locked memory\s+unlimited\s`)
+	capabilityRemoved = []string{"1.19.18", "1.20.12", "1.21.7", "2.0.2"}
 )
+
+var unlimitedMemlock = regexp.MustCompile(`(?m)^Max locked memory\s+unlimited\s`)
 
 // mlock is how the original locks its memory. Copies never do, because that would pin all their data in the memory
 // of Vault's nodes. The rehearsal must therefore evaluate the setting separately.
@@ -37,7 +39,7 @@ type mlock struct {
 }
 
 // mlockOf reads the setting from a pod whose security context is still the original's.
-func mlockOf(pod *upgrade.Pod) mlock {
+func mlockOf(pod *standalone.Pod) mlock {
 	m, vault := mlock{enabled: true}, pod.Spec.Containers[0]
 	for _, text := range pod.Files {
 		for _, value := range vaulthcl.TopSettings(text, "disable_mlock") {
@@ -66,9 +68,9 @@ func (m mlock) evaluate(from, to, limits string) ([]Hit, []Unread) {
 		return nil, nil
 	}
 	const part, fix = "memory locking", "Set disable_mlock = true in Vault's configuration, and disable swap on the nodes"
-	fails := capabilityRemoved.Between(from, to) && !unlimitedMemlock.MatchString(limits)
+	fails := vaultversion.Crosses(from, to, capabilityRemoved...) && !unlimitedMemlock.MatchString(limits)
 	switch {
-	case !m.explicit && mlockRequired.Between(from, to):
+	case !m.explicit && vaultversion.Crosses(from, to, mlockRequired...):
 		return []Hit{{Where: part, What: "Vault " + to + " does not start with Raft storage unless disable_mlock is set. " + fix}}, nil
 	case fails && !m.privileged:
 		return []Hit{{Where: part, What: "mlock is enabled, the node limits locked memory, and the image of Vault " + to +

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
 )
 
 func TestDisablingMlockHidesNothing(t *testing.T) {
@@ -36,7 +37,7 @@ func TestDisablingMlockHidesNothing(t *testing.T) {
 		if c.root {
 			vault.SecurityContext.RunAsUser = new(int64)
 		}
-		pod := &upgrade.Pod{Files: map[string]string{"file-0": c.config}, Spec: corev1.PodSpec{Containers: []corev1.Container{vault}}}
+		pod := &standalone.Pod{Files: map[string]string{"file-0": c.config}, Spec: corev1.PodSpec{Containers: []corev1.Container{vault}}}
 		var r Result
 		r.New.Refused, r.Unread = mlockOf(pod).evaluate(c.from, c.to, c.limits)
 		text := fmt.Sprint(r.New.Refused, r.Unread)

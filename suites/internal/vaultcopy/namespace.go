@@ -25,9 +25,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
 )
 
 const (
@@ -81,11 +82,11 @@ type rehearsalNamespace struct {
 // the namespace: its label identifies the run, and its claim shows whether that run is alive.
 func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec, o *original, until time.Time, inSandbox bool) (*rehearsalNamespace, error) {
 	if err := fault.RecoverNamespaces(ctx, t.Client, NamePrefix); err != nil {
-		slog.Warn("cannot delete resources left by earlier rehearsals", "why", upgrade.Why(err))
+		slog.Warn("cannot delete resources left by earlier rehearsals", "why", errortext.Why(err))
 	}
 	p := &rehearsalNamespace{t: t, name: NamePrefix + strings.ToLower(rand.Text()[:8]), until: until, seal: o.seal, unprobed: map[string]string{}}
 	p.image, p.ipcLock = t.ImageIn(o.pod.Spec), addsIPCLock(template, t.Container)
-	pull, level := upgrade.PullSecrets(template, []corev1.Pod{o.pod}), "restricted"
+	pull, level := standalone.PullSecrets(template, []corev1.Pod{o.pod}), "restricted"
 	if p.ipcLock {
 		level = "privileged" // the only level that admits IPC_LOCK; the pods are otherwise restricted
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 )
 
 const (
@@ -69,7 +69,7 @@ func (c *raftCopy) stepDownOnce(ctx context.Context, token string) (time.Duratio
 	at := time.Now()
 	failure := c.withClient(before.pod, token, func(client *api.Client) error { return client.Sys().StepDownWithContext(ctx) })
 	if rejected := (*api.ResponseError)(nil); errors.As(failure, &rejected) { // after any other error, Vault may still step down
-		return 0, fmt.Errorf("%w: pod %s rejected the request: %s", errNoFailover, before.pod, upgrade.Why(failure))
+		return 0, fmt.Errorf("%w: pod %s rejected the request: %s", errNoFailover, before.pod, errortext.Why(failure))
 	}
 	now, err := c.awaitWrites(ctx, &writes, before, "a write succeeds after the step-down")
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/egress"
 	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/cloudlogin"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
 )
@@ -59,7 +59,7 @@ func (p *rehearsalNamespace) startProxy(ctx context.Context, control *corev1.Pod
 	address := net.JoinHostPort(pod.Status.PodIP, strconv.Itoa(egress.Port))
 	if err := p.namespacePods().Connects(ctx, control, address, true); err != nil {
 		return "", fmt.Errorf("the proxy for the key service is not ready: %w (%s): allow DNS, and HTTPS to %s, from namespaces with the label %s",
-			err, upgrade.LastWords(ctx, p.t.Client, p.name, pod.Name, pod.Spec.Containers[0].Name), strings.Join(hosts, " and "), roleLabel)
+			err, errortext.LastWords(ctx, p.t.Client, p.name, pod.Name, pod.Spec.Containers[0].Name), strings.Join(hosts, " and "), roleLabel)
 	}
 	p.seal.publish = func(ctx context.Context, token egress.Token) error {
 		return token.Publish(ctx, func(ctx context.Context) (net.Conn, error) {

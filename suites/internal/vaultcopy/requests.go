@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
 )
 
@@ -77,7 +77,7 @@ func (r *rehearsal) recordBehavior(ctx context.Context, vault *raftCopy) error {
 		return err
 	})
 	if err != nil && ctx.Err() == nil {
-		r.notRecorded = "on the current version, " + upgrade.Why(err)
+		r.notRecorded = "on the current version, " + errortext.Why(err)
 		return nil
 	}
 	return err
@@ -93,7 +93,7 @@ func (r *rehearsal) testNewVersion(ctx context.Context, vault *raftCopy, trial *
 	case r.baseline == nil:
 		r.result.omitRequests(cmp.Or(r.notRecorded, "the copy on the current version failed"))
 	case admin.notRoot != nil && !r.result.Limited:
-		r.result.omitRequests("cannot generate a root token on the new version: " + upgrade.Why(admin.notRoot))
+		r.result.omitRequests("cannot generate a root token on the new version: " + errortext.Why(admin.notRoot))
 	default:
 		return r.compareBehavior(ctx, vault, admin, trial)
 	}
@@ -119,7 +119,7 @@ func (r *rehearsal) compareBehavior(ctx context.Context, vault *raftCopy, admin 
 	case vault.exited(ctx, admin.pod):
 		return &refusal{"pod " + admin.pod, "Vault exited during the probes; " + vault.lastWords(ctx, admin.pod)}
 	default:
-		r.result.omitRequests("on the new version, " + upgrade.Why(err))
+		r.result.omitRequests("on the new version, " + errortext.Why(err))
 	}
 	return nil
 }

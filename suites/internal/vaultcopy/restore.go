@@ -12,8 +12,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
 )
 
 const (
@@ -56,7 +57,9 @@ type route struct {
 	dial   func(context.Context) (net.Conn, error)
 }
 
-func (r route) client() (*api.Client, func(), error) { return upgrade.Client(r.ca, r.scheme, r.dial) }
+func (r route) client() (*api.Client, func(), error) {
+	return standalone.Client(r.ca, r.scheme, r.dial)
+}
 
 // raftCopy is a copy as seen through Vault's API.
 type raftCopy struct {
@@ -145,7 +148,7 @@ func (c *raftCopy) until(ctx context.Context, limit time.Duration, pod, token, w
 	if deadlock := c.deadlock(ctx); deadlock != nil {
 		return deadlock
 	}
-	return &refusal{"pod " + pod, fmt.Sprintf("timed out after %s while waiting until %s: %s; %s", limit, what, upgrade.Why(err), c.lastWords(ctx, pod))}
+	return &refusal{"pod " + pod, fmt.Sprintf("timed out after %s while waiting until %s: %s; %s", limit, what, errortext.Why(err), c.lastWords(ctx, pod))}
 }
 
 // errDeadlock means that Vault deadlocked while it stopped autopilot, before a restore or during a step-down. Vault
@@ -222,7 +225,7 @@ func (c *raftCopy) load(ctx context.Context, o *original, p *past) error {
 		}
 		made, err := client.Sys().InitWithContext(ctx, request)
 		if err != nil {
-			return c.failed(ctx, first, err, refusal{"pod " + first, "cannot initialize an empty Vault: " + upgrade.Why(err)})
+			return c.failed(ctx, first, err, refusal{"pod " + first, "cannot initialize an empty Vault: " + errortext.Why(err)})
 		}
 		var own [][]byte
 		for _, key := range made.KeysB64 {
@@ -240,7 +243,7 @@ func (c *raftCopy) load(ctx context.Context, o *original, p *past) error {
 		client.SetClientTimeout(0) // a large snapshot is slow; ctx limits it
 		//lint:ignore ownership the client has the root token of the empty copy that was initialized above
 		if err := client.Sys().RaftSnapshotRestoreWithContext(ctx, p.snapshot.Reader(ctx), true); err != nil {
-			return c.failed(ctx, first, err, refusal{"the snapshot", "Vault rejected it: " + upgrade.Why(err)})
+			return c.failed(ctx, first, err, refusal{"the snapshot", "Vault rejected it: " + errortext.Why(err)})
 		}
 		sealed := false
 		err = c.until(ctx, loadTimeout(c.size), first, "", "the snapshot is loaded", func(ctx context.Context, client *api.Client) error {
@@ -292,7 +295,7 @@ func (c *raftCopy) open(ctx context.Context, pod string, shares [][]byte) error 
 	return c.withClient(pod, "", func(client *api.Client) error {
 		client.SetClientTimeout(loadTimeout(c.size)) // the last key starts Raft, which opens the data
 		if _, err := vaultclient.Unseal(ctx, client.Sys(), shares); err != nil {
-			why := fmt.Sprintf("cannot be unsealed with the original Vault's unseal keys: %s; %s", upgrade.Why(err), c.lastWords(ctx, pod))
+			why := fmt.Sprintf("cannot be unsealed with the original Vault's unseal keys: %s; %s", errortext.Why(err), c.lastWords(ctx, pod))
 			return c.failed(ctx, pod, err, refusal{"pod " + pod, why})
 		}
 		return nil // a joining pod unseals only after the active pod admits it

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
@@ -57,7 +58,7 @@ func (t *Trial) reached() int {
 	return 0
 }
 
-// Result is the result of Rehearse.
+// Result is the result of Run.
 type Result struct {
 	Answer upgrade.Answer `json:"answer"`
 	From   string         `json:"from"`
@@ -184,7 +185,7 @@ func (r *Result) count(reference *inventory) {
 	r.Compared = map[string]int{}
 	for _, p := range order {
 		if err := reference.unread[p]; err != nil {
-			r.Unread = append(r.Unread, Unread{string(p), upgrade.Why(err), !errors.Is(err, errTooMany)})
+			r.Unread = append(r.Unread, Unread{string(p), errortext.Why(err), !errors.Is(err, errTooMany)})
 		} else {
 			r.Compared[string(p)] = len(reference.has[p])
 		}

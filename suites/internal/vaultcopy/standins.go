@@ -19,8 +19,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/probe/tokenreview"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
 )
@@ -59,7 +59,7 @@ func (c *copies) reachStandIn(ctx context.Context, pod string, kind behavior.Sta
 		err = pods.Connects(ctx, &c.pods[at], net.JoinHostPort(endpoint.Host, endpoint.Port), true)
 	}
 	if err != nil {
-		return endpoint, errors.New(upgrade.Why(err))
+		return endpoint, errors.New(errortext.Why(err))
 	}
 	return endpoint, nil
 }
@@ -83,7 +83,7 @@ func (p *rehearsalNamespace) ensureStandIn(ctx context.Context, kind behavior.St
 	job := strings.ToLower(string(kind))
 	s.endpoint, s.err = p.startStandIn(ctx, job, kind)
 	if s.err != nil {
-		slog.Warn("continuing without a stand-in", "kind", kind, "why", upgrade.Why(s.err))
+		slog.Warn("continuing without a stand-in", "kind", kind, "why", errortext.Why(s.err))
 		_ = p.deleteJob(ctx, job) // otherwise it is deleted with the namespace
 	}
 	if p.standIns.started == nil {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 )
 
 // Copy gives the user's test access to the copy on the new version. It is valid until the test returns.
@@ -41,7 +41,7 @@ func (r *rehearsal) tryUserTest(ctx context.Context, image string) {
 	}
 	trial, err := r.try(ctx, forUserTest, image)
 	if err != nil {
-		trial.Untried = upgrade.Why(err)
+		trial.Untried = errortext.Why(err)
 	}
 	r.result.addUserTest(trial)
 }
@@ -64,7 +64,7 @@ func (r *rehearsal) runUserTest(ctx context.Context, vault *raftCopy, admin admi
 	defer relay.Stop()
 	token, err := r.tokenForUserTest(ctx, vault, admin)
 	if err != nil {
-		why := "cannot create a token in the copy: " + upgrade.Why(err)
+		why := "cannot create a token in the copy: " + errortext.Why(err)
 		r.result.Unread = append(r.result.Unread, Unread{Part: userTest, Why: why, Blocks: true})
 		return nil
 	}
@@ -89,7 +89,7 @@ func (r *rehearsal) runUserTest(ctx context.Context, vault *raftCopy, admin admi
 		r.result.Unread = append(r.result.Unread, Unread{Part: userTest, Why: err.Error(), Blocks: true})
 		return nil
 	case err != nil:
-		what := "it failed against the new version: " + leak.RedactText(upgrade.Why(err))
+		what := "it failed against the new version: " + leak.RedactText(errortext.Why(err))
 		if admin.notRoot != nil {
 			what += "; it had no root token, only the policies of your token"
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -28,7 +29,7 @@ func (r *Result) Accept(all []report.Acceptance) {
 func (r *Result) OmitRootProbes(cause error) {
 	r.Limited = true
 	r.Unread = append(r.Unread, Unread{
-		Part: partRootProbes, Why: "the copies have no root token: " + upgrade.Why(cause), Blocks: len(r.accepted) == 0 && !r.allowLimited,
+		Part: partRootProbes, Why: "the copies have no root token: " + errortext.Why(cause), Blocks: len(r.accepted) == 0 && !r.allowLimited,
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
 )
 
@@ -110,7 +110,7 @@ func (p *rehearsalNamespace) forbidden(ctx context.Context, trial isolation.Tria
 	trial.NetworkTimeout = controlTimeout
 	for _, e := range all {
 		if err := trial.Connects(ctx, trial.Control, e.address, true); err != nil {
-			p.unprobed[e.name] = "the control pod did not reach it either, so the probe proves nothing: " + upgrade.Why(err)
+			p.unprobed[e.name] = "the control pod did not reach it either, so the probe proves nothing: " + errortext.Why(err)
 		}
 		if host, _, _ := net.SplitHostPort(e.address); net.ParseIP(host) == nil {
 			p.unprobed[e.name] = "a copy has no DNS, so a probe of a host name proves little: specify an IP address"

@@ -69,8 +69,8 @@ func (s *site) readOnlyCommands(t *testing.T) {
 	check := command(t, "upgrade", "check", "--target", s.targetFile, "--to", s.nextImage, "--output", "json").Run()
 	var result upgrade.Result
 	harness.Must(t, json.Unmarshal([]byte(check.Stdout()), &result))
-	if result.Twin == nil || result.Twin.Version != result.To {
-		t.Errorf("the test pod of the upgrade check reported %+v, want version %s", result.Twin, result.To)
+	if result.TestPod == nil || result.TestPod.Version != result.To {
+		t.Errorf("the test pod of the upgrade check reported %+v, want version %s", result.TestPod, result.To)
 	}
 }
 

@@ -49,7 +49,7 @@ func rehearsed(t *testing.T, vault *target.Target, opts vaultcopy.Options) *vaul
 	t.Helper()
 	opts.To, opts.Timeout = runningVersion(t, vault), 10*time.Minute
 	before := podIdentities(t, vault)
-	result, err := vaultcopy.Rehearse(t.Context(), vault, opts)
+	result, err := vaultcopy.Run(t.Context(), vault, opts)
 	harness.Must(t, err)
 	if after := podIdentities(t, vault); !slices.Equal(before, after) {
 		t.Errorf("the pods of the original were %v, and are %v", before, after)

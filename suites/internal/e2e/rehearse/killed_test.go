@@ -22,7 +22,7 @@ const victim = "VAULTPROOF_REHEARSAL_TO_KILL"
 func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 	vault := find(t)
 	if os.Getenv(victim) != "" {
-		_, err := vaultcopy.Rehearse(t.Context(), vault, vaultcopy.Options{To: runningVersion(t, vault), Timeout: time.Hour})
+		_, err := vaultcopy.Run(t.Context(), vault, vaultcopy.Options{To: runningVersion(t, vault), Timeout: time.Hour})
 		t.Fatalf("it was not killed, and ended with %v", err)
 	}
 	process := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-kubeconfig", harness.Kubeconfig())

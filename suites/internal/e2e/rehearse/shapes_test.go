@@ -59,7 +59,7 @@ func requireGo(t *testing.T, vault *target.Target, opts vaultcopy.Options) *vaul
 	t.Helper()
 	opts.Timeout = 20 * time.Minute
 	began := time.Now()
-	result, err := vaultcopy.Rehearse(t.Context(), vault, opts)
+	result, err := vaultcopy.Run(t.Context(), vault, opts)
 	harness.Must(t, err)
 	t.Logf("the rehearsal took %s", time.Since(began).Round(time.Second))
 	if result.Answer != upgrade.Go {

@@ -33,7 +33,7 @@ func TestTransitSeal(t *testing.T) {
 	version, image := newVersion(t)
 	deployed, vault := deploy(t, shape.Shape{Name: "rehearse-kms", Replicas: 1, Unsealer: shape.Transit})
 	opts := vaultcopy.Options{To: image, Timeout: 10 * time.Minute}
-	_, err := vaultcopy.Rehearse(t.Context(), vault, opts)
+	_, err := vaultcopy.Run(t.Context(), vault, opts)
 	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("--allow-seal-access")), "the copies need consent")
 	opts.AllowSealAccess = true
 
@@ -52,7 +52,7 @@ func TestTransitSeal(t *testing.T) {
 			copied.SetToken(deployed.Token)
 			return copied.Sys().DeletePolicyWithContext(ctx, "app")
 		}
-		result, err := vaultcopy.Rehearse(t.Context(), limited, opts)
+		result, err := vaultcopy.Run(t.Context(), limited, opts)
 		harness.Must(t, err)
 		g.Expect(result.Answer).To(Equal(upgrade.No))
 		g.Expect(result.New.Refused).To(ConsistOf(HaveField("Where", ContainSubstring(`"app"`))))

@@ -11,8 +11,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // verifyReport writes the report of an upgrade as the command does, with only the documented roles. It requires that the
@@ -20,7 +20,7 @@ import (
 func (v installed) verifyReport(t *testing.T, r *rollout.Result) *report.Upgrade {
 	t.Helper()
 	g, artifacts := NewWithT(t), harness.Reports(t, t.Name())
-	about, err := upgrade.About(t.Context(), v.limited.Target)
+	about, err := vaultversion.About(t.Context(), v.limited.Target)
 	harness.Must(t, err)
 	harness.Must(t, r.WriteReport(artifacts, r.Report(about)))
 

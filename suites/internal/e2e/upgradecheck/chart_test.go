@@ -44,7 +44,7 @@ func TestChartDefaults(t *testing.T) {
 	g.Expect(check(2, "--to", "9.0.0", "--test-pod=false").Unread).To(ContainElement(HaveField("Changes", ContainElement("unlisted-changes"))))
 	// Only the official image has the file capability that makes it require IPC_LOCK.
 	if supplied.Vault.Source == images.OfficialImage {
-		g.Expect(check(1, "--to", next).Twin.Refused).NotTo(BeEmpty())
+		g.Expect(check(1, "--to", next).TestPod.Refused).NotTo(BeEmpty())
 	} else {
 		g.Expect(check(0, "--to", next).Overruled).To(requiresIPCLock)
 	}

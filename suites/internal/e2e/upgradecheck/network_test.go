@@ -24,7 +24,7 @@ func (l *lab) reportsOpenNetwork(t *testing.T) {
 	harness.Must(t, err)
 	r, err := upgrade.Check(t.Context(), l.Target, upgrade.Options{To: images.PortableVault, TestPod: true})
 	harness.Must(t, err)
-	if r.Twin.Reached == "" || r.Twin.Untried != "" || r.Twin.Version == "" {
-		t.Errorf("want a report that the test pod is not isolated, got %+v", r.Twin)
+	if r.TestPod.Reached == "" || r.TestPod.Untried != "" || r.TestPod.Version == "" {
+		t.Errorf("want a report that the test pod is not isolated, got %+v", r.TestPod)
 	}
 }

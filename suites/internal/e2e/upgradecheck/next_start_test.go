@@ -21,8 +21,8 @@ func TestNextStart(t *testing.T) {
 	r, err := upgrade.Check(ctx, vault, upgrade.Options{To: images.PortableVault, TestPod: true})
 	harness.Must(t, err)
 	g.Expect(r.Answer()).To(Equal(upgrade.Go), "%+v", r)
-	g.Expect(r.Twin.Taken).NotTo(BeZero())
-	g.Expect(r.Twin.Replaced).To(ContainElement(ContainSubstring("VAULT_TOKEN")), "the test pod must not get the seal's token")
+	g.Expect(r.TestPod.Taken).NotTo(BeZero())
+	g.Expect(r.TestPod.Replaced).To(ContainElement(ContainSubstring("VAULT_TOKEN")), "the test pod must not get the seal's token")
 
 	configure(t, vault, strings.NewReplacer("/vault/data", "/vault/data/new", `"autounseal"`, `"other"`).Replace)
 	r, err = upgrade.Check(ctx, vault, upgrade.Options{To: images.PortableVault})

@@ -108,7 +108,7 @@ func (l *lab) changesNothing(t *testing.T) {
 	before, err := l.state(t.Context())
 	harness.Must(t, err)
 	complete := l.start(t).Wait()
-	if pod := checked(t, complete).Twin; complete.ExitCode() != 0 || pod.Taken == 0 || pod.Reached != "" {
+	if pod := checked(t, complete).TestPod; complete.ExitCode() != 0 || pod.Taken == 0 || pod.Reached != "" {
 		t.Fatalf("got exit code %d and the test pod %+v, want GO from an isolated test pod", complete.ExitCode(), pod)
 	}
 	if err := l.same(t.Context(), before); err != nil {

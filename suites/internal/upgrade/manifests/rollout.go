@@ -12,9 +12,11 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // Rollout is a planned change from the manifests of a sandbox to newer ones.
@@ -33,7 +35,7 @@ func (r Rollout) Run(ctx context.Context) (result *rollout.Result, about report.
 		result.Object(upgrade.Unsure, hidden)
 	}
 	if err := r.run(ctx, result, &about); err != nil {
-		result.Object(upgrade.Unsure, upgrade.Why(err))
+		result.Object(upgrade.Unsure, errortext.Why(err))
 	}
 	result.Substitutions = r.Upgrade.Substitutions()
 	return result, about
@@ -57,7 +59,7 @@ func (r Rollout) run(ctx context.Context, result *rollout.Result, about *report.
 	if err != nil {
 		return err
 	}
-	if *about, err = upgrade.About(ctx, vault.Target); err != nil {
+	if *about, err = vaultversion.About(ctx, vault.Target); err != nil {
 		return err
 	}
 	if err := requireDurableData(ctx, vault.Target); err != nil {
@@ -75,7 +77,7 @@ func (r Rollout) run(ctx context.Context, result *rollout.Result, about *report.
 	r.Logf("verifying the test data")
 	err = vault.WithRoot(ctx, stored.verify)
 	if response := (*api.ResponseError)(nil); errors.Is(err, errDataChanged) || errors.As(err, &response) && response.StatusCode < 500 {
-		result.Object(upgrade.No, "data that was stored with the old manifests is not usable with the new ones: "+upgrade.Why(err))
+		result.Object(upgrade.No, "data that was stored with the old manifests is not usable with the new ones: "+errortext.Why(err))
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("verifying the test data: %w", err)

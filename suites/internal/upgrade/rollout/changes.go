@@ -17,7 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // versionLabel is the label in which Vault's service registration publishes the version.
@@ -135,7 +135,7 @@ func wrongOrder(changes []Change, to, killed string) []string {
 // versionOf returns the version in an image tag, or "" if the tag is not a version.
 func versionOf(image string) string {
 	_, tag := kube.SplitTag(image)
-	if !upgrade.IsVersion(tag) {
+	if !vaultversion.IsVersion(tag) {
 		return ""
 	}
 	return strings.TrimPrefix(tag, "v")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -21,7 +22,7 @@ func (r *Result) watchClients(ctx context.Context, v *measure.Vault, load *measu
 	watch, err := clients.NewWatch(ctx, v.Target, load.Faults(), testLogins)
 	if err != nil {
 		r.Object(upgrade.Unsure,
-			"not all clients are verified after the upgrade, because the search for them failed: "+upgrade.Why(err))
+			"not all clients are verified after the upgrade, because the search for them failed: "+errortext.Why(err))
 	}
 	if watch == nil {
 		return func() {}

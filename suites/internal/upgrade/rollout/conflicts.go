@@ -10,13 +10,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // negotiate decides whether the upgrade may change the StatefulSet, may only replace its pods, or must not start.
 // It returns the objection that opts.Force overrode, if any.
 func (s *set) negotiate(opts *Options) (overridden string, err error) {
-	image, err := upgrade.ImageFor(s.image, opts.Check.To)
+	image, err := vaultversion.ImageFor(s.image, opts.Check.To)
 	if err != nil {
 		return "", err
 	}

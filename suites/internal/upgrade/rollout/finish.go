@@ -11,16 +11,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // finish restores the StatefulSet's update strategy and checks Vault's own record of the upgrade.
 func (u *running) finish(ctx context.Context) {
 	r := u.result
 	if err := u.set.release(ctx); err != nil {
-		r.Notes = append(r.Notes, "cannot restore the StatefulSet's update strategy: "+upgrade.Why(err))
+		r.Notes = append(r.Notes, "cannot restore the StatefulSet's update strategy: "+errortext.Why(err))
 		r.Next = slices.Concat(r.Next, u.back.Setup(), []string{u.strategyCommand()})
 	}
 	r.judgeEnd(ctx, u.live)
@@ -45,11 +47,11 @@ func (u *running) offerRollback(last ...runbook.Step) {
 // judgeEnd runs the checks that require a completed upgrade, in which all pods serve and vote.
 func (r *Result) judgeEnd(ctx context.Context, l *live) {
 	if l.votersUnknown != nil {
-		r.Object(upgrade.Unsure, "cannot determine whether all pods are Raft voters: "+upgrade.Why(l.votersUnknown))
+		r.Object(upgrade.Unsure, "cannot determine whether all pods are Raft voters: "+errortext.Why(l.votersUnknown))
 	}
 	switch has, err := l.history(ctx, r.To); {
 	case err != nil:
-		r.Notes = append(r.Notes, "cannot read Vault's version history: "+upgrade.Why(err))
+		r.Notes = append(r.Notes, "cannot read Vault's version history: "+errortext.Why(err))
 	case !has:
 		r.Object(upgrade.No, "Vault's version history (sys/version-history) does not include "+r.To)
 	}
@@ -59,12 +61,12 @@ func (r *Result) judgeEnd(ctx context.Context, l *live) {
 func (r *Result) judgeTemplate(ctx context.Context, t *target.Target, upgraded string) {
 	template, err := t.Template(ctx)
 	if err != nil {
-		r.Object(upgrade.Unsure, "cannot determine which image a restarted pod gets: "+upgrade.Why(err))
+		r.Object(upgrade.Unsure, "cannot determine which image a restarted pod gets: "+errortext.Why(err))
 		return
 	}
 	image := t.ImageIn(template.Spec)
 	tagged := versionOf(image)
-	if image == upgraded || tagged != "" && upgrade.IsVersion(r.To) && !upgrade.IsOlder(tagged, r.To) {
+	if image == upgraded || tagged != "" && vaultversion.IsVersion(r.To) && !vaultversion.IsOlder(tagged, r.To) {
 		return
 	}
 	r.Object(upgrade.No, fmt.Sprintf("the pods run %s, but StatefulSet %s has image %s, so a restarted pod "+
@@ -90,7 +92,7 @@ func (r *Result) judgeCluster(ctx context.Context, v *measure.Vault) error {
 	if err == nil {
 		return nil
 	}
-	r.Object(upgrade.Unsure, upgrade.Why(err))
+	r.Object(upgrade.Unsure, errortext.Why(err))
 	return fmt.Errorf("%w: %w", ErrCluster, err)
 }
 
@@ -111,7 +113,7 @@ func answerAfterStop(stop error) upgrade.Answer {
 func (r *Result) judgeStop(stop error, complete bool) {
 	r.podLost = errors.Is(stop, fault.ErrPodLost)
 	if stop != nil && complete {
-		r.Object(answerAfterStop(stop), "all pods were replaced, but "+upgrade.Why(stop))
+		r.Object(answerAfterStop(stop), "all pods were replaced, but "+errortext.Why(stop))
 	}
 }
 
@@ -134,15 +136,15 @@ func (u *running) halt(ctx context.Context, why error) {
 		answer = answerAfterStop(why)
 		r.Notes = append(r.Notes, "to resume the upgrade, run the same command again")
 	}
-	r.Object(answer, upgrade.Why(why))
+	r.Object(answer, errortext.Why(why))
 	pod := ""
 	if s := (*stopped)(nil); errors.As(why, &s) && s.pod != "" {
 		pod = s.pod
-		r.Notes = append(r.Notes, "pod "+pod+": "+upgrade.LastWords(ctx, u.vault.Client, u.vault.Namespace, pod, u.vault.Container))
+		r.Notes = append(r.Notes, "pod "+pod+": "+errortext.LastWords(ctx, u.vault.Client, u.vault.Namespace, pod, u.vault.Container))
 	}
 	members, err := u.live.members(ctx)
 	if err != nil {
-		r.Notes = append(r.Notes, "cannot determine which pods run the new version: "+upgrade.Why(err))
+		r.Notes = append(r.Notes, "cannot determine which pods run the new version: "+errortext.Why(err))
 	}
 	var moved []string
 	for _, m := range members {
@@ -187,7 +189,7 @@ func (u *running) haltBeforeTakeover(ctx context.Context, moved []string, revert
 		commands = append(commands, runbook.Await(fmt.Sprintf(`[ "$(%s)" = %s ]`, image, shell.Quote(u.old)), "600",
 			"The StatefulSet did not get the old image within 10 minutes: sync it, and repeat these commands."))
 	} else if err := u.set.back(ctx, u.old); err != nil {
-		r.Notes = append(r.Notes, "the StatefulSet still has the new image: "+upgrade.Why(err))
+		r.Notes = append(r.Notes, "the StatefulSet still has the new image: "+errortext.Why(err))
 		commands = append(commands, u.back.Kubectl("set image statefulset/%s %s=%s", u.vault.StatefulSet, u.vault.Container, u.old))
 	}
 	commands = append(commands, u.recreateCommands(moved)...)

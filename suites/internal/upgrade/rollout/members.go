@@ -20,7 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 )
 
 // queryTimeout limits the requests to one pod.
@@ -76,13 +76,13 @@ func (l *live) queryPod(ctx context.Context, pod *corev1.Pod, image string) memb
 	defer cancel()
 	client, done, err := l.Pod(ctx, pod.Name)
 	if err != nil {
-		m.problem = "is unreachable: " + upgrade.Why(err)
+		m.problem = "is unreachable: " + errortext.Why(err)
 		return m
 	}
 	defer done()
 	health, err := client.Sys().HealthWithContext(ctx)
 	if err != nil {
-		m.problem = "is not responding: " + upgrade.Why(err)
+		m.problem = "is not responding: " + errortext.Why(err)
 		return m
 	}
 	m.version = health.Version
@@ -99,7 +99,7 @@ func (l *live) queryPod(ctx context.Context, pod *corev1.Pod, image string) memb
 	}
 	leader, err := client.Sys().LeaderWithContext(ctx)
 	if err != nil {
-		m.problem = "does not report a leader: " + upgrade.Why(err)
+		m.problem = "does not report a leader: " + errortext.Why(err)
 		return m
 	}
 	m.active = leader.IsSelf || !leader.HAEnabled

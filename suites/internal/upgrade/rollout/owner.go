@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 )
 
 // ownerKind is how the owner of a StatefulSet reacts to a change that it did not make.
@@ -182,7 +182,7 @@ func (o owner) warning(image, old string) string {
 // behavior says why a self-healing owner is an obstacle.
 func (o owner) behavior() string {
 	if o.unverified != nil {
-		return fmt.Sprintf("%s, which may revert changes automatically (cannot read its settings: %s)", o.name, upgrade.Why(o.unverified))
+		return fmt.Sprintf("%s, which may revert changes automatically (cannot read its settings: %s)", o.name, errortext.Why(o.unverified))
 	}
 	return o.name + ", which reverts changes automatically"
 }

@@ -11,8 +11,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 const (
@@ -60,7 +62,7 @@ func Replace(ctx context.Context, v *measure.Vault, r *Result, apply func(contex
 	}
 	logf("applying the new manifests")
 	if err := apply(ctx); errors.Is(err, ErrRejected) {
-		r.Object(upgrade.No, upgrade.Why(err))
+		r.Object(upgrade.No, errortext.Why(err))
 		return false, nil
 	} else if err != nil {
 		return false, err
@@ -89,7 +91,7 @@ func Replace(ctx context.Context, v *measure.Vault, r *Result, apply func(contex
 
 func (r *Result) judgeVersions(from, to string) {
 	r.From, r.To = from, to
-	if upgrade.IsOlder(to, from) {
+	if vaultversion.IsOlder(to, from) {
 		r.Object(upgrade.No, fmt.Sprintf("%s is older than %s, and Vault does not support downgrades: "+
 			"to roll back, restore a snapshot taken before the upgrade", to, from))
 	}
@@ -136,7 +138,7 @@ func (b *byAge) rolledOut(ctx context.Context) error {
 func (b *byAge) diagnose(ctx context.Context, stop error) (upgrade.Answer, string) {
 	pods, err := b.Pods(ctx)
 	if err != nil {
-		return upgrade.Unsure, upgrade.Why(errors.Join(stop, err))
+		return upgrade.Unsure, errortext.Why(errors.Join(stop, err))
 	}
 	for _, pod := range pods {
 		if !b.isNew(string(pod.UID)) {
@@ -144,14 +146,14 @@ func (b *byAge) diagnose(ctx context.Context, stop error) (upgrade.Answer, strin
 		}
 		for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 			if !c.Ready && c.RestartCount > 0 {
-				return judgeCrash(pod.Name, c, upgrade.LastWords(ctx, b.Client, b.Namespace, pod.Name, c.Name))
+				return judgeCrash(pod.Name, c, errortext.LastWords(ctx, b.Client, b.Namespace, pod.Name, c.Name))
 			}
 		}
 		if why := sandboxLimit(&pod); why != "" {
 			return upgrade.Unsure, fmt.Sprintf("pod %s cannot start on the kind cluster: %s", pod.Name, why)
 		}
 	}
-	return upgrade.No, upgrade.Why(stop) + b.lastWarning(ctx)
+	return upgrade.No, errortext.Why(stop) + b.lastWarning(ctx)
 }
 
 // blockedEgress are the errors of a connection or a DNS query that would leave the kind cluster.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
@@ -122,6 +123,6 @@ func (r *Result) judgeClients(seen measure.Result, err error, budget time.Durati
 		r.Object(upgrade.No, "acknowledged writes were lost; the first is "+c.Lost[0])
 	}
 	if err != nil {
-		r.Object(upgrade.Unsure, "the client measurements are incomplete: "+upgrade.Why(err))
+		r.Object(upgrade.Unsure, "the client measurements are incomplete: "+errortext.Why(err))
 	}
 }

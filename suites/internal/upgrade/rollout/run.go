@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
@@ -132,7 +133,7 @@ func execute(ctx context.Context, u *running, s *set, r *Result) (*Result, error
 	if u == nil {
 		if s.held && s.image == s.next && len(s.pending) == 0 { // the upgrade completed after an earlier run was interrupted
 			if err := s.release(ctx); err != nil {
-				r.Notes = append(r.Notes, "cannot restore the StatefulSet's update strategy: "+upgrade.Why(err))
+				r.Notes = append(r.Notes, "cannot restore the StatefulSet's update strategy: "+errortext.Why(err))
 			}
 		}
 		return r, nil
@@ -152,12 +153,12 @@ func objections(c *upgrade.Result) string {
 			all = append(all, f.Title)
 		}
 	}
-	if c.Twin != nil {
-		for _, hit := range c.Twin.Refused {
+	if c.TestPod != nil {
+		for _, hit := range c.TestPod.Refused {
 			all = append(all, hit.Where+": "+hit.What)
 		}
-		if c.Twin.Untried != "" {
-			all = append(all, c.Twin.Untried)
+		if c.TestPod.Untried != "" {
+			all = append(all, c.TestPod.Untried)
 		}
 	}
 	for _, u := range c.Unread {
@@ -251,7 +252,7 @@ func prepare(ctx context.Context, v *measure.Vault, r *Result, s *set, opts Opti
 		return nil, err
 	}
 	if overridden != nil {
-		r.Overridden = append(r.Overridden, upgrade.Why(overridden))
+		r.Overridden = append(r.Overridden, errortext.Why(overridden))
 	}
 	u.old, u.before = members[at].image, members
 	if s.readOnly {

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 // WatchOptions configure Watch.
@@ -29,10 +31,10 @@ type WatchOptions struct {
 // new version, the timeout expires, or ctx is canceled.
 func Watch(ctx context.Context, v *measure.Vault, opts WatchOptions) (*Result, error) {
 	to := opts.To
-	if upgrade.NamesImage(to) {
+	if vaultversion.NamesImage(to) {
 		to = versionOf(to)
 	}
-	if !upgrade.IsVersion(to) {
+	if !vaultversion.IsVersion(to) {
 		return nil, fmt.Errorf("--to %s does not specify a Vault version, which is needed to recognize upgraded pods: use a version such as 2.0.4", opts.To)
 	}
 	traits, err := v.Traits(ctx)
@@ -49,10 +51,10 @@ func Watch(ctx context.Context, v *measure.Vault, opts WatchOptions) (*Result, e
 		return nil, fmt.Errorf("all pods already run %s: start the watch before the upgrade", to)
 	}
 	if err := l.voters(ctx); err != nil { // records the voter count required at the end
-		r.Notes = append(r.Notes, "before the upgrade: "+upgrade.Why(err))
+		r.Notes = append(r.Notes, "before the upgrade: "+errortext.Why(err))
 	}
 	if err := l.checkAutopilot(ctx, traits.Version); err != nil {
-		opts.Logf("before you start the upgrade: %s", upgrade.Why(err))
+		opts.Logf("before you start the upgrade: %s", errortext.Why(err))
 	}
 	labels, stop, err := record(ctx, v.Target)
 	if err != nil {
@@ -77,7 +79,7 @@ func Watch(ctx context.Context, v *measure.Vault, opts WatchOptions) (*Result, e
 	if watched == nil {
 		r.judgeEnd(ending, l)
 	} else {
-		r.Object(upgrade.Unsure, "the upgrade did not finish: "+upgrade.Why(watched))
+		r.Object(upgrade.Unsure, "the upgrade did not finish: "+errortext.Why(watched))
 	}
 	opts.Logf("verifying the clients' writes")
 	r.judgeLoad(ending, load, outageBudget(opts.Outage, traits))

@@ -1,4 +1,4 @@
-package upgrade
+package standalone
 
 import (
 	"fmt"
@@ -80,7 +80,7 @@ func standIns(config []string, vault corev1.Container) map[string]standIn {
 }
 
 // replaceVolumes gives the test pod copies of the mounted ConfigMaps, the standalone configuration, its own TLS files,
-// and empty directories for everything else. known is facts.config.
+// and empty directories for everything else. known is the result of [ReadConfig].
 func (m *Pod) replaceVolumes(next *nextstart.Start, config podspec.Config, known map[string]string) error {
 	originals := m.Spec.Volumes
 	for _, name := range target.Unclaimed(m.Spec) {
@@ -105,7 +105,7 @@ func (m *Pod) replaceVolumes(next *nextstart.Start, config podspec.Config, known
 		}
 	}
 	if len(known) > 0 && len(texts) == 0 && len(config.Files) == 0 {
-		return fmt.Errorf("%w: %w", errConfigUnavailable, config.Incomplete)
+		return fmt.Errorf("%w: %w", ErrConfigUnavailable, config.Incomplete)
 	}
 	if err := m.addStandIns(standIns(texts, m.Spec.Containers[0]), originals, files); err != nil {
 		return err
@@ -141,7 +141,7 @@ func (m *Pod) copyFiles(next *nextstart.Start, v corev1.Volume, config podspec.C
 			m.replace("volume %s: no keys, certificates or credentials from %s", v.Name, f.Source)
 			continue
 		case loaded && unparsable(f):
-			return nil, fmt.Errorf("%w, because the storage and the seal cannot be removed from %s, which is not valid HCL or JSON", errConfigUnavailable, f.Name())
+			return nil, fmt.Errorf("%w, because the storage and the seal cannot be removed from %s, which is not valid HCL or JSON", ErrConfigUnavailable, f.Name())
 		case f.IsConfig() && unparsable(f):
 			m.replace("%s: omitted, because it may configure a storage or a seal", f.Name())
 			continue
@@ -169,7 +169,7 @@ func fileKey(n int) string { return fmt.Sprintf("file-%d", n) }
 
 // addStandIns adds the test pod's own TLS files to the files of its volumes.
 func (m *Pod) addStandIns(wanted map[string]standIn, volumes []corev1.Volume, files map[string][]podspec.File) error {
-	ca, err := issuer.NewCA("vaultproof upgrade check", podCertLifetime)
+	ca, err := issuer.NewCA("vaultproof test pod", podCertLifetime)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package upgrade
+package standalone
 
 import (
 	"crypto/tls"
@@ -18,8 +18,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
-// mounting gives facts the objects that its configuration, and more files that are named in the same way, come from.
-func mounting(f *facts, more map[string]string) *facts {
+// mounting gives a source the objects that its configuration, and more files that are named in the same way, come from.
+func mounting(f *source, more map[string]string) *source {
 	f.podNamespace, f.objects = "vault", map[podspec.Object]podspec.Content{}
 	for _, files := range []map[string]string{f.config, more} {
 		for file, text := range files {
@@ -46,9 +46,9 @@ func podFrom(t *testing.T, text string) (spec corev1.PodSpec) {
 }
 
 // buildTestPod builds a test pod, which must not contain the word s3cr3t or refer to an object of the original.
-func buildTestPod(t *testing.T, f *facts) *Pod {
+func buildTestPod(t *testing.T, f *source) *Pod {
 	t.Helper()
-	made, err := manifest(&target.Target{}, f, "vault:2")
+	made, err := build(f, "vault:2")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func wantKeyPair(t *testing.T, p *Pod, cert, key string) {
 
 func wantReplaced(t *testing.T, p *Pod, want ...string) {
 	t.Helper()
-	out := printed(t, &Result{Twin: &TestPodResult{Replaced: p.Replaced}})
+	out := strings.Join(p.Replaced, "\n")
 	for _, one := range want {
 		if !strings.Contains(out, one) {
 			t.Errorf("%q is missing from:\n%s", one, out)
@@ -99,7 +99,7 @@ func wantReplaced(t *testing.T, p *Pod, want ...string) {
 }
 
 func TestTestPodKeepsWhatIsolationAllows(t *testing.T) {
-	f := mounting(&facts{container: "vault", pod: podFrom(t, `
+	f := mounting(&source{container: "vault", pod: podFrom(t, `
 hostNetwork: true
 hostPID: true
 affinity:
@@ -140,7 +140,7 @@ seal "transit" { token = "s3cr3t" }
 	if spec.HostNetwork || spec.HostPID || spec.Affinity.NodeAffinity == nil || spec.Affinity.PodAntiAffinity != nil || len(spec.Containers)+len(spec.InitContainers) != 1 {
 		t.Errorf("the test pod is %+v", spec)
 	}
-	if want := []corev1.EnvVar{variable("PRICE", "$$(5)"), f.vault().Env[0], variable("LEVEL", "$$(5)")}; !slices.Equal(vault.Env, want) {
+	if want := []corev1.EnvVar{variable("PRICE", "$$(5)"), f.pod.Containers[1].Env[0], variable("LEVEL", "$$(5)")}; !slices.Equal(vault.Env, want) {
 		t.Errorf("got the variables %v, want %v", vault.Env, want)
 	}
 	if script, mode := fileIn(made, vault, "/scripts/start.sh"); !strings.HasPrefix(script, "#!") || mode == nil || *mode != 0o755 {
@@ -184,7 +184,7 @@ volumes:
 )
 
 func TestTestPodRunsTheInitContainerThatGeneratesTheConfiguration(t *testing.T) {
-	f := mounting(&facts{container: "vault", pod: podFrom(t, generatedPod), config: map[string]string{"raw/vault.json": generatedConfig}}, nil)
+	f := mounting(&source{container: "vault", pod: podFrom(t, generatedPod), config: map[string]string{"raw/vault.json": generatedConfig}}, nil)
 	made := buildTestPod(t, f)
 	if len(made.Spec.InitContainers) != 1 || made.Spec.InitContainers[0].Image != "renderer" || made.Spec.Volumes[1].EmptyDir == nil {
 		t.Fatalf("the test pod is %+v", made.Spec)
@@ -197,11 +197,11 @@ func TestTestPodRunsTheInitContainerThatGeneratesTheConfiguration(t *testing.T) 
 
 	// In both cases the test pod could open the storage of the original.
 	f.config["raw/vault.json"] = "storage \"consul\" {\n{{ end }}"
-	if _, err := manifest(&target.Target{}, mounting(f, nil), "vault:2"); !errors.Is(err, errConfigUnavailable) {
+	if _, err := build(mounting(f, nil), "vault:2"); !errors.Is(err, ErrConfigUnavailable) {
 		t.Errorf("a template that is not HCL: %v", err)
 	}
 	f.config["raw/vault.json"], f.pod.InitContainers[0].Args = generatedConfig, []string{`echo 'storage "consul" {}' >>/vault/config/more.hcl`}
-	if _, err := manifest(&target.Target{}, mounting(f, nil), "vault:2"); !errors.Is(err, errConfigUnavailable) {
+	if _, err := build(mounting(f, nil), "vault:2"); !errors.Is(err, ErrConfigUnavailable) {
 		t.Errorf("a script that adds a storage: %v", err)
 	}
 }
@@ -213,54 +213,18 @@ func TestTestPodOfTheHardenedStack(t *testing.T) {
 	if err := errors.Join(err, failed, yaml.Unmarshal(text, &set)); err != nil {
 		t.Fatal(err)
 	}
-	f := mounting(&facts{container: "vault", pod: set.Spec.Template.Spec, config: map[string]string{"vault-config/vault.hcl": string(config)}},
+	f := mounting(&source{container: "vault", pod: set.Spec.Template.Spec, config: map[string]string{"vault-config/vault.hcl": string(config)}},
 		map[string]string{"Secret vault-server-tls/tls.key": "s3cr3t"})
 	if next := f.nextStart(); next.Config().Incomplete != nil || next.DataPath() != "/vault/data" {
 		t.Errorf("the configuration is incomplete (%v), or the data is in %q", next.Config().Incomplete, next.DataPath())
 	}
 	made := buildTestPod(t, f)
 	wantKeyPair(t, made, "/vault/tls/tls.crt", "/vault/tls/tls.key")
-	if ca, _ := fileIn(made, made.Spec.Containers[0], "/vault/tls/ca.crt"); ca != string(made.CA) || !made.sameConfig {
-		t.Errorf("the CA is %q, and sameConfig is %t", ca, made.sameConfig)
+	if ca, _ := fileIn(made, made.Spec.Containers[0], "/vault/tls/ca.crt"); ca != string(made.CA) || !made.SameConfig {
+		t.Errorf("the CA is %q, and SameConfig is %t", ca, made.SameConfig)
 	}
 	if len(made.Spec.InitContainers) != 1 {
 		t.Errorf("the init containers are %v, want the one that copies the supervisor", made.Spec.InitContainers)
 	}
 	wantReplaced(t, made, "removed retry_join, service_registration", "container bootstrap: not started", "container vault: the kubelet's /etc/hosts")
-}
-
-func TestRejectedConfig(t *testing.T) {
-	for log, want := range map[string]bool{
-		`error loading configuration from v.hcl: error parsing 'listener': listeners.0: unsupported listener type "tpc"`:        true,
-		`Error initializing listener of type tcp: 'tls_min_version' value "tls99" not supported, please specify one of [tls12]`: true,
-		`error loading configuration from /vault/secrets/seal.hcl: stat /vault/secrets/seal.hcl: no such file or directory`:     false,
-		`Error initializing listener of type tcp: listen tcp 10.0.0.1:8200: bind: cannot assign requested address`:              false,
-	} {
-		for _, same := range []bool{true, false} {
-			if got := (&TestPodResult{sameConfig: same, Refused: []Hit{{What: log}}}).rejectedConfig(); got != (want && same) {
-				t.Errorf("got %t with sameConfig %t for: %s", got, same, log)
-			}
-		}
-	}
-}
-
-func TestASetcapFailureCountsOnlyIfTheTemplateCausesIt(t *testing.T) {
-	failed := &TestPodResult{Refused: []Hit{{What: "unable to set CAP_SETFCAP effective capability: Operation not permitted"}}}
-	for name, c := range map[string]struct {
-		facts *facts
-		want  bool
-	}{
-		"no SKIP_SETCAP":             {chartVault(environment()), true},
-		"SKIP_SETCAP":                {chartVault(), false},
-		"root, unless OpenShift":     {chartVault(environment(), asRoot), false},
-		"the user of the image":      {chartVault(environment(), func(f *facts) { f.pod.SecurityContext = nil }), false},
-		"it may be set with envFrom": {chartVault(environment(), unreadableEnvFrom), false},
-	} {
-		if got := failed.failedSetcap(c.facts); got != c.want {
-			t.Errorf("%s: got %t, want %t", name, got, c.want)
-		}
-	}
-	if (&TestPodResult{Refused: []Hit{{What: "no such file"}}}).failedSetcap(chartVault(environment())) {
-		t.Error("another failure was attributed to setcap")
-	}
 }

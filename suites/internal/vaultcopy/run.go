@@ -17,12 +17,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
-// Options configure Rehearse.
+// Options configure Run.
 type Options struct {
 	// To is the new version, such as 2.0.4, or an image. If it is empty, the rehearsal is a restore drill, which
 	// requires Snapshot or Archive.
@@ -33,7 +33,7 @@ type Options struct {
 	Archive *Archive
 	// MaxAge is the age above which a backup fails a drill; zero for any age.
 	MaxAge time.Duration
-	// Keys replace the target's unseal or recovery keys. Rehearse overwrites them.
+	// Keys replace the target's unseal or recovery keys. Run overwrites them.
 	Keys [][]byte
 	// InSandbox means that the target is an empty Vault in a sandbox, which only supplies the configuration of a drill.
 	InSandbox bool
@@ -90,9 +90,9 @@ const (
 	forUserTest purpose = "test"
 )
 
-// Rehearse tests a rollback to the current version on one copy of a Vault, and an upgrade on another. It takes a
+// Run tests a rollback to the current version on one copy of a Vault, and an upgrade on another. It takes a
 // snapshot of the Vault but does not change it. It returns ErrCluster if the cluster fails.
-func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Result, err error) {
+func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, err error) {
 	if opts.Snapshot != "" {
 		opts.Archive, err = OpenArchive(ctx, opts.Snapshot)
 		if err != nil {
@@ -123,8 +123,8 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 		return nil, err
 	}
 	defer o.wipe()
-	if !upgrade.NamesImage(opts.To) { // the version of an image is checked when the copy runs
-		if err := upgrade.NotOlder(o.version, opts.To); err != nil {
+	if !vaultversion.NamesImage(opts.To) { // the version of an image is checked when the copy runs
+		if err := vaultversion.NotOlder(o.version, opts.To); err != nil {
 			return nil, err
 		}
 	}
@@ -209,7 +209,7 @@ func images(template, running corev1.PodSpec, container string, opts Options) (p
 	if opts.To == "" {
 		return present, "", nil
 	}
-	next, err = upgrade.ImageFor(kube.Container(template, container).Image, opts.To)
+	next, err = vaultversion.ImageFor(kube.Container(template, container).Image, opts.To)
 	return present, kube.InRegistry(opts.Registry, next), err
 }
 
@@ -311,7 +311,7 @@ func (r *rehearsal) fill(ctx context.Context, c *copies, vault *raftCopy, trial 
 		if p == forRollback {
 			return requireSameVersion(r.original.version, trial)
 		}
-		return upgrade.NotOlder(r.original.version, trial.Version)
+		return vaultversion.NotOlder(r.original.version, trial.Version)
 	}); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package upgrade
+package standalone
 
 import (
 	"fmt"
@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/isolation"
 )
@@ -29,28 +28,27 @@ var (
 	templated = regexp.MustCompile(`\$|\{\{`)
 )
 
-// manifest builds the test pod: the pod that the next restart would create, on another image, without anything that
-// would give it Vault's secrets or connect it to other systems.
-func manifest(t *target.Target, found *facts, image string) (*Pod, error) {
-	next := found.nextStart()
+// Build returns the test pod: the pod that the next restart would create, on another image, without anything that
+// would give it Vault's secrets or connect it to other systems. texts is the result of [ReadConfig].
+func Build(next *nextstart.Start, texts map[string]string, scheme, image string) (*Pod, error) {
 	vault := next.Vault()
 	if vault.Name == "" {
-		return nil, fmt.Errorf("the pods have no container %s", found.container)
+		return nil, fmt.Errorf("the pods have no container %s", next.Container)
 	}
-	m := &Pod{Spec: *found.pod.DeepCopy(), Files: map[string]string{}, sameConfig: true}
+	m := &Pod{Spec: *next.Spec.DeepCopy(), Files: map[string]string{}, SameConfig: true}
 	m.Spec.Containers, m.Spec.InitContainers, m.Spec.EphemeralContainers = nil, nil, nil
 	required := slices.Concat(next.Generators(), next.Installers())
-	for _, c := range found.pod.InitContainers {
+	for _, c := range next.Spec.InitContainers {
 		if !slices.ContainsFunc(required, func(g corev1.Container) bool { return g.Name == c.Name }) {
 			m.replace("init container %s: not started", c.Name)
-			m.sameConfig = false
+			m.SameConfig = false
 			continue
 		}
 		if err := m.isolateContainer(next, c, &m.Spec.InitContainers); err != nil {
 			return nil, err
 		}
 	}
-	for _, c := range found.pod.Containers {
+	for _, c := range next.Spec.Containers {
 		if c.Name != vault.Name {
 			m.replace("container %s: not started", c.Name)
 		}
@@ -60,10 +58,10 @@ func manifest(t *target.Target, found *facts, image string) (*Pod, error) {
 		return nil, err
 	}
 	config := next.Config()
-	m.sameConfig = (m.sameConfig || !config.Generated) && !slices.ContainsFunc(config.Files, func(f podspec.File) bool { return templated.Match(f.Data) })
-	m.defaultAddresses(next, t.Scheme())
+	m.SameConfig = (m.SameConfig || !config.Generated) && !slices.ContainsFunc(config.Files, func(f podspec.File) bool { return templated.Match(f.Data) })
+	m.defaultAddresses(next, scheme)
 	m.isolatePod()
-	if err := m.replaceVolumes(next, config, found.config); err != nil {
+	if err := m.replaceVolumes(next, config, texts); err != nil {
 		return nil, err
 	}
 	return m, nil
@@ -99,7 +97,7 @@ func (m *Pod) isolatePod() {
 // isolateContainer adds a container of the template to a list of the test pod.
 func (m *Pod) isolateContainer(next *nextstart.Start, original corev1.Container, list *[]corev1.Container) error {
 	if next.ScriptsStorageOrSeal(original) {
-		return fmt.Errorf("%w, because the command of container %s configures the storage or the seal", errConfigUnavailable, original.Name)
+		return fmt.Errorf("%w, because the command of container %s configures the storage or the seal", ErrConfigUnavailable, original.Name)
 	}
 	c := original.DeepCopy()
 	if c.LivenessProbe != nil || c.ReadinessProbe != nil || c.StartupProbe != nil || c.Lifecycle != nil || len(c.Ports) > 0 {
@@ -118,7 +116,7 @@ func (m *Pod) isolateContainer(next *nextstart.Start, original corev1.Container,
 		switch {
 		case v.Name == "":
 			m.replace("container %s: no variables from %s, which could not be read", c.Name, v.Source)
-			m.sameConfig = false
+			m.SameConfig = false
 			continue
 		case v.Err == nil && localConfig.MatchString(v.Name):
 			isolated, err := m.isolateConfig("variable "+v.Name, v.Value)
@@ -128,7 +126,7 @@ func (m *Pod) isolateContainer(next *nextstart.Start, original corev1.Container,
 			v.Value = isolated
 		case !passesOn(v):
 			removed = append(removed, v.Name)
-			m.sameConfig = m.sameConfig && !strings.Contains(strings.Join(slices.Concat(c.Command, c.Args), " "), v.Name)
+			m.SameConfig = m.SameConfig && !strings.Contains(strings.Join(slices.Concat(c.Command, c.Args), " "), v.Name)
 			continue
 		}
 		if v.Source.Name != "" { // Kubernetes expands $(NAME) in a value, but not in what comes from an object

@@ -161,9 +161,9 @@ func TestTestPodOverrulesTheList(t *testing.T) {
 		},
 		"a defect that needs data": {chartVault(), "1.18.5", "1.19.0", started, No, "unasked-rotations", ""},
 	} {
-		r := &Result{Image: "example.com/vault:" + c.to, Twin: &c.testPod}
+		r := &Result{Image: "example.com/vault:" + c.to, TestPod: &c.testPod}
 		r.tested = testedFacts(&target.Target{}, mounting(c.facts, nil), r)
-		r.judge(builtInChanges(t), c.facts, version.MustParseGeneric(c.from), version.MustParseGeneric(c.to))
+		r.classifyAll(builtInChanges(t), c.facts, version.MustParseGeneric(c.from), version.MustParseGeneric(c.to))
 		overruled := strings.Join(blockers(&Result{Findings: r.Overruled}), " ")
 		if findings := strings.Join(blockers(r), " "); r.Answer() != c.want || findings != c.findings || overruled != c.overruled {
 			t.Errorf("%s: %s with findings %q and overruled %q, want %s with %q and %q", name, r.Answer(), findings, overruled, c.want, c.findings, c.overruled)
@@ -247,8 +247,8 @@ func TestBlindSpots(t *testing.T) {
 		{vault, "2.1.2", vault, "2.2.5", Go, "GO"},
 		{vault, "2.1.2", vault, "2.3.0", Unsure, "ends at Vault 2.2, and the new version is 2.3.0"},
 	} {
-		r := &Result{Product: c.product, ToProduct: c.toProduct, From: c.from, To: c.to, Twin: &TestPodResult{Version: c.to}, Ended: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)}
-		r.judge(builtInChanges(t), chartVault(), version.MustParseGeneric(c.from), version.MustParseGeneric(c.to))
+		r := &Result{Product: c.product, ToProduct: c.toProduct, From: c.from, To: c.to, TestPod: &TestPodResult{Version: c.to}, Ended: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)}
+		r.classifyAll(builtInChanges(t), chartVault(), version.MustParseGeneric(c.from), version.MustParseGeneric(c.to))
 		if out := printed(t, r); r.Answer() != c.want || !strings.Contains(out, c.text) {
 			t.Errorf("want %s and %q in:\n%s", c.want, c.text, out)
 		}
@@ -258,7 +258,7 @@ func TestBlindSpots(t *testing.T) {
 		if r.accepted = []report.Acceptance{{Check: unlistedID, Owner: "ops", Reason: "rehearsed", Until: "2026-12-31"}}; r.Answer() != Go {
 			t.Errorf("%s to %s: %s after the blind spot was accepted", c.from, c.to, r.Answer())
 		}
-		if r.Twin.Refused = []Hit{{Where: "the test pod", What: "Vault exited during startup"}}; r.Answer() != No {
+		if r.TestPod.Refused = []Hit{{Where: "the test pod", What: "Vault exited during startup"}}; r.Answer() != No {
 			t.Errorf("%s to %s: %s after the test pod failed", c.from, c.to, r.Answer())
 		}
 	}
@@ -275,7 +275,7 @@ func TestCustomChangesApplyToOpenBao(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &Result{Product: target.ProductOpenBao, ToProduct: target.ProductOpenBao}
-	r.judge(changes, chartVault(), version.MustParseGeneric("2.4.4"), version.MustParseGeneric("2.5.0"))
+	r.classifyAll(changes, chartVault(), version.MustParseGeneric("2.4.4"), version.MustParseGeneric("2.5.0"))
 	if got := blockers(r); !slices.Equal(got, []string{"ours"}) {
 		t.Errorf("findings %q, want the one from the file", got)
 	}

@@ -8,10 +8,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
 )
 
-// judge compares the facts with the changes between the versions.
-func (r *Result) judge(changes []Change, found *facts, from, to *version.Version) {
+// classifyAll compares the facts with the changes between the versions.
+func (r *Result) classifyAll(changes []Change, found *facts, from, to *version.Version) {
 	r.Findings = append(r.Findings, invalidConfigFindings(found, from)...)
 	unread := map[gap]*Unread{}
 	hide := func(c Change, gaps map[gap][]string) {
@@ -25,7 +26,7 @@ func (r *Result) judge(changes []Change, found *facts, from, to *version.Version
 		}
 	}
 	hide(configurationCheck, found.gaps(partConfig))
-	if r.Twin != nil && !to.EqualTo(from) {
+	if r.TestPod != nil && !to.EqualTo(from) {
 		hide(newVersionCheck, found.gaps(partPolicies, partAudit, partNamespaces))
 	}
 	if why := r.blindSpot(from, to); why != "" {
@@ -101,15 +102,15 @@ func (s *search) disprovedBy(tested *facts) bool {
 
 // testedFacts describes what the new version worked with in the test pod. It returns nil if that did not start.
 func testedFacts(t *target.Target, found *facts, r *Result) *facts {
-	if r.Twin == nil || r.Twin.Version == "" {
+	if r.TestPod == nil || r.TestPod.Version == "" {
 		return nil
 	}
-	pod, err := manifest(t, found, r.Image)
+	pod, err := standalone.Build(found.nextStart(), found.config, t.Scheme(), r.Image)
 	if err != nil {
 		return nil // unreachable after a start; the findings would stand
 	}
 	tested := &facts{container: found.container, restricted: found.restricted, pod: pod.Spec, config: pod.Files}
-	if r.Twin.Untried != "" || len(r.Twin.Refused) > 0 {
+	if r.TestPod.Untried != "" || len(r.TestPod.Refused) > 0 {
 		return tested
 	}
 	tested.audit, tested.policies = found.audit, map[string]string{}
