@@ -79,8 +79,9 @@ func (r *Report) drillCoverage() string {
 // briefLimits is the number of limits that fit on the screen of a drill.
 const briefLimits = 4
 
-// brief shortens the summary of a drill to one screen.
+// brief omits the details of the test pod, and shortens the summary of a drill to one screen.
 func (v upgradeView) brief() upgradeView {
+	v.TestPod = nil
 	if more := len(v.NotChecked) - briefLimits; v.Report.Drill != nil && more > 1 {
 		v.NotChecked = append(slices.Clone(v.NotChecked[:briefLimits]), fmt.Sprintf("%d more: see the report, or pass --verbose.", more))
 	}

@@ -19,7 +19,7 @@ const (
 
 // Upgrade describes the upgrade that a report is about.
 type Upgrade struct {
-	// Answer is the verdict in the words of the upgrade commands: go, no or cannot tell. [Judge] sets it.
+	// Answer is [Report.Answer]. [Judge] sets it.
 	Answer string `json:"answer"`
 	// From and To are Vault's versions. Each is empty if it is unknown.
 	From  string `json:"from"`
@@ -42,6 +42,8 @@ type Upgrade struct {
 	RollbackScript string `json:"rollbackScript,omitempty"`
 	// Next has the shell commands that complete or revert an upgrade that stopped.
 	Next []string `json:"next,omitempty"`
+	// TestPod is nil unless the check started the new version in a test pod.
+	TestPod *TestPod `json:"testPod,omitempty"`
 	// Coverage is nil unless a rehearsal compared requests.
 	Coverage *UpgradeCoverage `json:"coverage,omitempty"`
 	// Failover is nil unless the new manifests ran on kind.
@@ -56,7 +58,38 @@ type Upgrade struct {
 	Text UpgradeText `json:"-"`
 }
 
-// UpgradeText adapts [Summary] to a command that performs only one step of an upgrade.
+// TestPod describes the pod in which the check ran the new version with Vault's configuration.
+type TestPod struct {
+	// Version is the one that it reported.
+	Version string `json:"version"`
+	// Accepted counts the items of the configuration, policies, audit devices and mounts that it accepted.
+	Accepted int `json:"accepted"`
+	// Differences list how it differed from the pod that the next restart creates.
+	Differences []string `json:"differences,omitempty"`
+}
+
+// The checks of the copies whose findings can be accepted.
+const (
+	RehearseNewID  = "rehearse-new"
+	RehearseBackID = "rehearse-back"
+	// RehearseKeysID stands for the probes that are omitted without a root token.
+	RehearseKeysID = "rehearse-without-keys"
+)
+
+// UpgradeCheck returns a MUST check. It has failed if failure is set, and is otherwise inconclusive if untested is.
+// Not intended for use outside vaultproof.
+func UpgradeCheck(id, assertion, failure, untested string) Check {
+	c := Check{ID: id, Area: "upgrade", Level: Must, Assertion: assertion, Status: Passed}
+	switch {
+	case failure != "":
+		c.Status, c.Reason = Failed, failure
+	case untested != "":
+		c.Status, c.Reason = Inconclusive, untested
+	}
+	return c
+}
+
+// UpgradeText adapts [Summary] to upgrade run and upgrade watch.
 type UpgradeText struct {
 	// Subject and Lead replace the text before and below the answer, unless they are empty.
 	Subject, Lead string

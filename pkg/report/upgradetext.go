@@ -78,6 +78,7 @@ func upgradeSummary(w io.Writer, v upgradeView, paint Painter) error {
 	}
 	list("Not checked", v.NotChecked)
 	list("Notes", v.Notes)
+	list("The test pod differed from the next restart", v.TestPod)
 	for _, l := range r.Upgrade.Text.Commands {
 		l.writeCommands(out)
 	}

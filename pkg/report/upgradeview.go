@@ -26,23 +26,8 @@ type upgradeView struct {
 	NotChecked []string
 	Passed     []Check
 	Notes      []string
-}
-
-// findingGroup has the findings with the same effect on the verdict.
-type findingGroup struct {
-	Title, Tone string
-	Findings    []upgradeFinding
-}
-
-// upgradeFinding is a failed check, or the part of it that one acceptance covers.
-type upgradeFinding struct {
-	ID, Problem, Fix, Source string
-	Observed                 []string
-	// Acceptance describes the acceptance of the finding, which may have expired.
-	Acceptance string
-	// confirms is the ID of another finding with the same cause.
-	confirms    string
-	consequence Consequence
+	// TestPod lists how the test pod differed from Vault's pods.
+	TestPod []string
 }
 
 func upgradeViewOf(r *Report) upgradeView {
@@ -97,17 +82,12 @@ func upgradeViewOf(r *Report) upgradeView {
 		v.NotChecked, v.Reasons = append(v.Reasons, v.NotChecked...), nil
 	}
 	v.NotChecked = sentences(append(v.NotChecked, textsOf(u.NotChecked, Capitalized)...))
+	if u.TestPod != nil {
+		v.TestPod = u.TestPod.Differences
+	}
 	v.Changed = sentences(textsOf(u.Changed, Capitalized))
 	v.Notes = sentences(append(textsOf(r.Remarks, Capitalized), r.AcceptanceHints()...))
 	return v
-}
-
-// observed reports whether a finding or a warning of another check shows the change that a check stands for.
-func (r *Report) observed(id string) bool {
-	return slices.ContainsFunc(r.Checks, func(c Check) bool {
-		return slices.ContainsFunc(c.Findings, func(f Finding) bool { return f.Confirms == id }) ||
-			slices.ContainsFunc(c.WarningDetails, func(w Warning) bool { return w.Cause == id })
-	})
 }
 
 // Coverage returns the text that follows the title in one line.
@@ -131,7 +111,7 @@ func (v upgradeView) Coverage() string {
 // upgradeTitle returns the answer. A GO that depends on accepted findings always mentions them.
 func (r *Report) upgradeTitle() string {
 	_, accepted, _ := r.upgradeFindings()
-	title := strings.ToUpper(r.Verdict.form().answer)
+	title := strings.ToUpper(string(r.Answer()))
 	if r.Upgrade.Limited != "" && !denied(r) {
 		title += " (limited)"
 	}
@@ -139,86 +119,6 @@ func (r *Report) upgradeTitle() string {
 		return title
 	}
 	return title + " with " + english.Count(len(accepted), "accepted finding")
-}
-
-// upgradeFindings groups the failed checks by their effect on the verdict. A check can be in two groups, because each
-// of its causes is accepted separately.
-func (r *Report) upgradeFindings() (breaks, accepted, warnings []upgradeFinding) {
-	names := faultNamesIn(r.Faults)
-	for _, c := range inOrder(r.Checks) {
-		warnings = append(warnings, warningsOf(c)...)
-		if c.Status != Failed || c.blocked() && r.has(c.BlockedBy, Failed) {
-			continue
-		}
-		for _, cause := range c.ownFindings() {
-			advice := cmp.Or(cause.Advice, c.Advice, &Advice{Problem: "Failed: " + c.Assertion})
-			f := upgradeFinding{ID: c.ID, Problem: Capitalized(advice.Problem), Fix: Capitalized(advice.Fix), Source: c.Source}
-			f.Observed, f.confirms, f.consequence = cause.Observed, cause.Confirms, consequenceOf(c, advice)
-			if len(f.Observed) == 0 {
-				f.Observed = []string{reasonOf(c)}
-			}
-			f.Observed = textsOf(f.Observed, names.Replace)
-			group := &warnings
-			if blocks(r, c) {
-				group = &breaks
-			}
-			a, found := r.AcceptanceOf(c.ID, cause)
-			if found && r.Expired(a) {
-				f.Acceptance = fmt.Sprintf("The acceptance by %s expired after %s.", a.Owner, a.Until)
-			} else if found {
-				f.Acceptance, group = sentence(Capitalized(a.String())), &accepted
-			}
-			*group = append(*group, f)
-		}
-	}
-	return byCause(breaks), byCause(accepted), byCause(warnings)
-}
-
-// warningsOf returns the warnings of a check that describe a risk. A rehearsal has advice only for known changes.
-func warningsOf(c Check) (all []upgradeFinding) {
-	for _, w := range c.TypedWarnings() {
-		f := upgradeFinding{ID: c.ID, Problem: "Check whether this affects your clients", Observed: []string{w.Text}, consequence: OtherConsequence}
-		if w.Advice != nil {
-			f.Problem, f.Fix = Capitalized(cmp.Or(w.Advice.Problem, f.Problem)), Capitalized(w.Advice.Fix)
-			f.consequence = consequenceOf(c, w.Advice)
-		}
-		if !w.NotTested {
-			all = append(all, f)
-		}
-	}
-	return all
-}
-
-// byCause merges the findings that have the same cause and the same acceptance, and orders them by consequence.
-func byCause(all []upgradeFinding) (merged []upgradeFinding) {
-	var confirmations []upgradeFinding
-	for _, f := range all {
-		at := slices.IndexFunc(all, func(other upgradeFinding) bool { return other.ID == f.confirms && other.Acceptance == f.Acceptance })
-		if at < 0 {
-			merged = withFinding(merged, f)
-			continue
-		}
-		predicted := all[at]
-		predicted.Observed = textsOf(f.Observed, func(text string) string { return "confirmed by " + f.ID + ": " + text })
-		confirmations = append(confirmations, predicted)
-	}
-	for _, f := range confirmations {
-		merged = withFinding(merged, f)
-	}
-	slices.SortStableFunc(merged, func(a, b upgradeFinding) int { return compareConsequences(a.consequence, b.consequence) })
-	return merged
-}
-
-// withFinding adds a finding, or only its observations if the same problem is already listed.
-func withFinding(all []upgradeFinding, f upgradeFinding) []upgradeFinding {
-	at := slices.IndexFunc(all, func(other upgradeFinding) bool {
-		return other.ID == f.ID && other.Problem == f.Problem && other.Acceptance == f.Acceptance
-	})
-	if at < 0 {
-		return append(all, f)
-	}
-	all[at].Observed = slices.Concat(all[at].Observed, f.Observed)
-	return all
 }
 
 func upgradeLead(r *Report, breaks, accepted int) string {

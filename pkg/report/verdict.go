@@ -28,7 +28,7 @@ func Judge(r *Report, required []string) {
 	r.Categories = r.CategoryResults()
 	r.Verdict, r.Reasons = r.evaluate()
 	if r.Upgrade != nil {
-		r.Upgrade.Answer = r.Verdict.form().answer
+		r.Upgrade.Answer = string(r.Answer())
 	}
 }
 
@@ -95,20 +95,33 @@ func (r *Report) judged() *Report {
 // certified, 2 if inconclusive, and 3 for an infrastructure failure.
 func ExitCode(v Verdict) int { return v.form().exitCode }
 
+// Answer is a verdict in the words of the gate, the drill and an upgrade.
+type Answer string
+
+// The answers.
+const (
+	Go         Answer = "go"
+	No         Answer = "no"
+	CannotTell Answer = "cannot tell"
+)
+
+// Answer returns the answer that stands for the verdict of r.
+func (r *Report) Answer() Answer { return r.Verdict.form().answer }
+
 // verdictForm is how the outputs present a verdict.
 type verdictForm struct {
 	exitCode int
 	status   Status // provides the color and the symbol
 	title    string
-	answer   string // in the words of the upgrade commands
+	answer   Answer
 }
 
 var verdictForms = map[Verdict]verdictForm{
-	Certified:           {0, Passed, "Certified", "go"},
-	VerdictPassed:       {0, Passed, "Passed", "go"},
-	NotCertified:        {1, Failed, "Not certified", "no"},
-	VerdictInconclusive: {2, Inconclusive, "Inconclusive", "cannot tell"},
-	Infrastructure:      {3, Inconclusive, "No verdict", "cannot tell"},
+	Certified:           {0, Passed, "Certified", Go},
+	VerdictPassed:       {0, Passed, "Passed", Go},
+	NotCertified:        {1, Failed, "Not certified", No},
+	VerdictInconclusive: {2, Inconclusive, "Inconclusive", CannotTell},
+	Infrastructure:      {3, Inconclusive, "No verdict", CannotTell},
 }
 
 // form treats an unknown verdict as inconclusive.

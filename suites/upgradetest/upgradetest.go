@@ -38,11 +38,11 @@ type Answer string
 // The answers.
 const (
 	// Go means that no blocking problem was found.
-	Go = Answer(upgrade.Go)
+	Go = Answer(report.Go)
 	// No means that Vault would not start, or that requests that work today would fail.
-	No = Answer(upgrade.No)
+	No = Answer(report.No)
 	// CannotTell means that something that could hide a finding was not checked, or that an error occurred.
-	CannotTell = Answer(upgrade.Unsure)
+	CannotTell = Answer(report.CannotTell)
 )
 
 // Options select the Vault and the new version. They correspond to the flags of the command.
@@ -139,14 +139,14 @@ func (o Options) run(ctx context.Context, out io.Writer, deadline func() (time.T
 	}
 	result := gate.Run(ctx, gate.Options{
 		Find:  func(ctx context.Context) (*target.Target, error) { return target.Find(ctx, kube.Fast(config), find) },
-		Check: check, CheckOnly: o.CheckOnly,
+		Check: check, CheckOnly: o.CheckOnly, Kubeconfig: kubeconfig, Context: o.Context,
 		Rehearsal: vaultcopy.Options{
-			Kubeconfig: kubeconfig, Context: o.Context, Test: o.copyTest(),
+			Test:            o.copyTest(),
 			AllowSealAccess: o.AllowSealAccess, SealSecret: o.SealSecret, SealAddresses: o.SealAddresses,
 		},
 		RehearsalTimeout: func() time.Duration { return rehearsalTimeout(deadline()) },
 	})
-	answer := Answer(result.Answer())
+	answer := Answer(result.Report.Answer())
 	err = errors.Join(result.Write(o.Artifacts), report.Summary(out, result.Report))
 	if err != nil && answer == Go {
 		answer = CannotTell

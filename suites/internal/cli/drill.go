@@ -54,7 +54,7 @@ less common flags.`,
 	flags.StringVar(&d.junit, "junit", "", "write the results as JUnit XML to `FILE`")
 	d.manifests.addTo(cmd, "take Vault's configuration from the rendered manifests in `PATH`, and run the drill on kind")
 	validateCopies := d.addCopyFlags(cmd, &d.opts.Rehearsal)
-	d.useAs(cmd, "accepted", "YAML `FILE` of accepted findings, of which only "+upgrade.RehearseKeysID+" applies")
+	d.useAs(cmd, "accepted", "YAML `FILE` of accepted findings, of which only "+report.RehearseKeysID+" applies")
 	d.use(cmd, slices.Concat(clusterFlags, vaultFlags, tokenFlags)...)
 	d.use(cmd, "cluster-name", "evidence", "key", "images", "registry", "artifacts", "output")
 	validate := func() error {

@@ -46,17 +46,17 @@ func TestReleasedJSONOutputs(t *testing.T) {
 func requireJSONOutputs(t *testing.T, dir string) {
 	requireOutput[describedJSON](t, dir, "describe.json")
 	type checked struct { // the field check of upgrade run
-		Answer upgrade.Answer `json:"answer"`
+		Answer report.Answer `json:"answer"`
 		upgrade.Result
 	}
-	var rehearsed struct{ Answer upgrade.Answer }
+	var rehearsed struct{ Answer report.Answer }
 	testutil.Must(t, json.Unmarshal(readFile(t, dir, "upgrade-rehearse.json"), &rehearsed))
-	answers := []upgrade.Answer{
+	answers := []report.Answer{
 		rehearsed.Answer,
 		requireOutput[checked](t, dir, "upgrade-check.json").Answer,
 		requireOutput[rollout.Result](t, dir, "upgrade-run.json").Answer, // also of watch
 	}
-	if want := []upgrade.Answer{upgrade.Go, upgrade.No, upgrade.Unsure}; !slices.Equal(answers, want) {
+	if want := []report.Answer{report.Go, report.No, report.CannotTell}; !slices.Equal(answers, want) {
 		t.Errorf("the released answers are %q, the current ones %q", answers, want)
 	}
 	then := requireOutput[lint.Result](t, dir, "lint.json")

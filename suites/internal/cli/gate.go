@@ -129,8 +129,8 @@ func (g *gateCall) run(ctx context.Context) (err error) {
 		g.kind.Run, g.opts.Kind = g.runOnKind, &g.kind
 	}
 	g.opts.Check, g.opts.Find = g.check, g.find
-	g.opts.Rehearsal.Kubeconfig, _ = g.printedKubeconfig() // find reports why there is none
-	g.opts.Rehearsal.Context, g.opts.Rehearsal.ProberImage = g.options.Context, g.options.ProberImage
+	g.opts.Kubeconfig, _ = g.printedKubeconfig() // find reports why there is none
+	g.opts.Context, g.opts.Rehearsal.ProberImage = g.options.Context, g.options.ProberImage
 
 	result := gate.Run(ctx, g.opts)
 	outputErr := errors.Join(result.Write(g.Artifacts), g.publish(ctx, result.Report), g.writeAccepted(result.Report))

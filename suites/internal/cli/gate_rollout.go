@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -28,7 +27,7 @@ func (g *gateCall) rollOut(ctx context.Context, base, next *manifest.Set) (resul
 	if err != nil {
 		return nil, about, fmt.Errorf("--manifests: %w", withSandboxCode(err))
 	}
-	g.Env.Omit(images.ChaosMesh)
+	g.Env.OmitChaosMesh(true)
 	err = g.inSandbox(ctx, change.Sandbox, g.manifests, func() error {
 		if err := g.setUp(g.Env.UpWithoutStack)(ctx); err != nil {
 			return coded{err, exitInfrastructure}

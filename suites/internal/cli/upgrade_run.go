@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
@@ -164,11 +164,11 @@ func (u *upgradeCall) printRollout(r *rollout.Result) error {
 // rolloutError returns the last line of an upgrade that did not pass.
 func rolloutError(r *rollout.Result) error {
 	switch {
-	case r.Answer == upgrade.Go:
+	case r.Answer == report.Go:
 		return nil
 	case r.DryRun != nil:
 		return fmt.Errorf("the upgrade from %s to %s would not start: %s", r.From, r.To, r.Reasons[0])
-	case r.Answer == upgrade.No:
+	case r.Answer == report.No:
 		return fmt.Errorf("the upgrade from %s to %s failed: %s", r.From, r.To, r.Reasons[0])
 	}
 	return fmt.Errorf("cannot determine whether the upgrade from %s to %s succeeded: %s", r.From, r.To, r.Reasons[0])

@@ -12,10 +12,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
+
+// profile identifies a drill in its report and its evidence, which must not count as that of an upgrade.
+const profile = "restore drill"
 
 // DefaultMaxAge lets a daily backup be late, but not stop.
 const DefaultMaxAge = 48 * time.Hour
@@ -101,18 +103,18 @@ func (d *drill) report(ctx context.Context, result *vaultcopy.Result, err error)
 	r := &report.Report{Upgrade: &report.Upgrade{From: d.about.VaultVersion}, Drill: &report.Drill{Backup: d.Backup}}
 	switch {
 	case result != nil:
-		r = result.Summary()
+		r = result.Report()
 		r.Upgrade.NotChecked = append(d.limits, r.Upgrade.NotChecked...)
 	case errors.Is(err, vaultcopy.ErrCluster) && ctx.Err() == nil:
 		r.Broken = errortext.Why(err)
 	default:
-		r.Checks = []report.Check{upgrade.Proof(vaultcopy.DrillID, "the drill produces a result", nil, errortext.Why(err))}
+		r.Checks = []report.Check{report.UpgradeCheck(vaultcopy.DrillID, "the drill produces a result", "", errortext.Why(err))}
 	}
 	if result == nil && ctx.Err() != nil {
 		r.Interrupted = context.Cause(ctx).Error()
 	}
 	r.Remarks = append(d.notes, r.Remarks...)
-	r.RunID, r.Profile, r.Target = vaultcopy.DrillRunID(d.started), vaultcopy.DrillProfile, d.about
+	r.RunID, r.Profile, r.Target = vaultcopy.DrillID+"-"+d.started.UTC().Format("20060102t150405"), profile, d.about
 	r.Started, r.Ended, r.Drill.FromManifests = d.started, time.Now(), d.Rehearsal.InSandbox
 	report.Judge(r, nil)
 	return r

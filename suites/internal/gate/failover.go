@@ -17,7 +17,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // Kind configures the step that runs the new manifests on the kind cluster.
@@ -53,8 +52,8 @@ const writesCheckID = "RES-10"
 
 // The checks that stand for the step on kind.
 var (
-	failoverStep = upgrade.Proof("upgrade-failover", "the failover checks on kind produce a result", nil, "")
-	drainStep    = upgrade.Proof("upgrade-drains", "the nodes are drained on the new version of Kubernetes", nil, "")
+	failoverStep = report.UpgradeCheck("upgrade-failover", "the failover checks on kind produce a result", "", "")
+	drainStep    = report.UpgradeCheck("upgrade-drains", "the nodes are drained on the new version of Kubernetes", "", "")
 )
 
 const failoverScope = "routing to the active pod and re-unsealing after a restart were not tested"

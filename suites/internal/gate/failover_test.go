@@ -61,34 +61,34 @@ func TestTheRunOnKindIsPartOfTheVerdict(t *testing.T) {
 	deployed := chart(t, "1.21.4")
 	for name, c := range map[string]struct {
 		change func(*kindCluster)
-		want   upgrade.Answer
+		want   report.Answer
 		text   string
 	}{
-		"healthy": {func(*kindCluster) {}, upgrade.Go, `GO: 1 fault injected on kind with Kubernetes v1.33.4.*` +
+		"healthy": {func(*kindCluster) {}, report.Go, `GO: 1 fault injected on kind with Kubernetes v1.33.4.*` +
 			`Clients followed the active pod.*Longest outage on kind: 1.20 s.*failover.html lists 1 substitution`},
-		"routing is broken": {breakRouting, upgrade.No, `1 finding blocks.*ACT-02: .*routes to a standby`},
+		"routing is broken": {breakRouting, report.No, `1 finding blocks.*ACT-02: .*routes to a standby`},
 		"only a promise is violated": {func(k *kindCluster) {
 			violation := report.Violation{Check: "ACT-09", Observed: []string{"two active labels"}}
 			k.tested.Promises[0].Status, k.tested.Promises[0].Violations = report.Violated, []report.Violation{violation}
-		}, upgrade.No, `1 finding blocks.*two active labels`},
-		"a write is lost":        {func(k *kindCluster) { k.tested.Faults[0].AckedWritesLost = 2 }, upgrade.No, `1 finding blocks.*lost 2 writes`},
-		"a fault has no witness": {func(k *kindCluster) { k.tested.Faults[0].Witness = "" }, upgrade.Unsure, `nothing confirms`},
+		}, report.No, `1 finding blocks.*two active labels`},
+		"a write is lost":        {func(k *kindCluster) { k.tested.Faults[0].AckedWritesLost = 2 }, report.No, `1 finding blocks.*lost 2 writes`},
+		"a fault has no witness": {func(k *kindCluster) { k.tested.Faults[0].Witness = "" }, report.CannotTell, `nothing confirms`},
 		"a check is inconclusive": {func(k *kindCluster) {
 			k.tested.Checks[1].Status, k.tested.Checks[1].Reason = report.Inconclusive, "overloaded"
-		}, upgrade.Unsure, `RES-03: overloaded`},
+		}, report.CannotTell, `RES-03: overloaded`},
 		"the partitions are left out": {func(k *kindCluster) {
 			k.tested.LeftOut = []report.LeftOut{{Checks: []string{"RES-05"}, Reason: "hostNetwork", Required: true}}
-		}, upgrade.Unsure, `left out RES-05: hostNetwork`},
-		"a check did not run":        {func(k *kindCluster) { k.tested.Checks = k.tested.Checks[:1] }, upgrade.Unsure, `requires RES-03`},
-		"kind fails in the run":      {func(k *kindCluster) { k.tested.Broken = "no route" }, upgrade.Unsure, `on kind: no route`},
-		"kind fails after a finding": {func(k *kindCluster) { breakRouting(k); k.tested.Broken = "no route" }, upgrade.No, `standby.*no route`},
-		"kind does not start":        {func(k *kindCluster) { k.err = errors.New("no Docker") }, upgrade.Unsure, `no Docker.*were not tested`},
+		}, report.CannotTell, `left out RES-05: hostNetwork`},
+		"a check did not run":        {func(k *kindCluster) { k.tested.Checks = k.tested.Checks[:1] }, report.CannotTell, `requires RES-03`},
+		"kind fails in the run":      {func(k *kindCluster) { k.tested.Broken = "no route" }, report.CannotTell, `on kind: no route`},
+		"kind fails after a finding": {func(k *kindCluster) { breakRouting(k); k.tested.Broken = "no route" }, report.No, `standby.*no route`},
+		"kind does not start":        {func(k *kindCluster) { k.err = errors.New("no Docker") }, report.CannotTell, `no Docker.*were not tested`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, kind := NewWithT(t), healthyKind()
 			c.change(kind)
 			result := kind.gate(t, Kind{Certify: true}, deployed, deployed, upgrade.Options{})
-			g.Expect(result.Answer()).To(Equal(c.want), summary(t, result))
+			g.Expect(result.Report.Answer()).To(Equal(c.want), summary(t, result))
 			g.Expect(result.Report.Broken).To(BeEmpty(), "the user's cluster is working")
 			g.Expect(strings.Join(strings.Fields(summary(t, result)), " ")).To(MatchRegexp(c.text))
 			g.Expect(kind.requests).To(Equal([]KindRun{{}}))
@@ -119,7 +119,7 @@ func TestANodePoolUpgradeRequiresADrain(t *testing.T) {
 	g.Expect(kind.requests).To(Equal([]KindRun{{Checks: []string{"RES-[01][35]", "!RES-05", "!RES-13", "RES-10"}}}))
 
 	result = kind.gate(t, Kind{Kubernetes: "1.33"}, deployed, chart(t, "edge"), upgrade.Options{})
-	g.Expect(result.Answer()).To(Equal(upgrade.Unsure), "Vault's image changes too")
+	g.Expect(result.Report.Answer()).To(Equal(report.CannotTell), "Vault's image changes too")
 
 	kind.tested.Faults = nil
 	result = kind.gate(t, Kind{Kubernetes: "1.33"}, deployed, deployed, upgrade.Options{})
@@ -159,10 +159,10 @@ spec:
 			g, kind := NewWithT(t), healthyKind()
 			result := kind.gate(t, Kind{Kubernetes: "1.33"}, c.manifests, c.manifests, upgrade.Options{})
 			if c.finding == "" {
-				g.Expect(result.Answer()).To(Equal(upgrade.Go), summary(t, result))
+				g.Expect(result.Report.Answer()).To(Equal(report.Go), summary(t, result))
 				return
 			}
-			g.Expect(result.Answer()).To(Equal(upgrade.No), summary(t, result))
+			g.Expect(result.Report.Answer()).To(Equal(report.No), summary(t, result))
 			g.Expect(result.Report.Reasons[0]).To(ContainSubstring(c.finding))
 			g.Expect(kind.requests).To(BeEmpty())
 		})

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,8 +16,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/maintenance"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
@@ -40,6 +37,8 @@ type Options struct {
 	Check upgrade.Options
 	// Rehearsal configures the rehearsal, except for its version and registry, which are those of Check.
 	Rehearsal vaultcopy.Options
+	// Kubeconfig and Context select the cluster in the rollback script. An empty Context means the current one.
+	Kubeconfig, Context string
 	// CheckOnly omits the rehearsal.
 	CheckOnly bool
 	// Rollout, if set, replaces the check and the rehearsal. It deploys the old manifests on kind, and changes them to
@@ -56,9 +55,6 @@ type Result struct {
 	Report   *report.Report
 	rollback runbook.Script
 }
-
-// Answer returns the verdict of the report.
-func (r Result) Answer() upgrade.Answer { return upgrade.Answer(r.Report.Upgrade.Answer) }
 
 // Write saves the report and the rollback script in a new directory in artifacts.
 func (r Result) Write(artifacts string) error {
@@ -86,6 +82,7 @@ type steps struct {
 	preflight func(context.Context, *target.Target, vaultcopy.Options) error
 	check     func(context.Context, *target.Target, upgrade.Options) (*upgrade.Result, error)
 	rehearse  func(context.Context, *target.Target, vaultcopy.Options) (*vaultcopy.Result, error)
+	runbook   func(ctx context.Context, t *target.Target, image, kubeconfig string) (runbook.Vault, error)
 }
 
 // gate is a run in progress.
@@ -98,7 +95,7 @@ type gate struct {
 
 // Run evaluates a change without changing Vault. A step that fails is part of the result, so there is always a report.
 func Run(ctx context.Context, opts Options) Result {
-	return run(ctx, opts, steps{preflight, upgrade.Check, vaultcopy.Run})
+	return run(ctx, opts, steps{preflight, upgrade.Check, vaultcopy.Run, runbook.Of})
 }
 
 func run(ctx context.Context, opts Options, s steps) Result {
@@ -125,13 +122,12 @@ func run(ctx context.Context, opts Options, s steps) Result {
 	if ctx.Err() != nil {
 		r.Interrupted, r.Broken = context.Cause(ctx).Error(), ""
 	}
-	from, to := cmp.Or(r.Upgrade.From, "unknown"), cmp.Or(r.Upgrade.To, "unknown")
-	step := upgrade.Step{Name: "gate", From: from, To: to, Started: r.Started}
-	if g.Rollout != nil { // its evidence must not count as that of a gate, or of a check, which test the user's Vault
-		step.Name = "rehearse"
+	step := "gate"
+	if g.Rollout != nil { // its evidence must not count as that of a gate or a check, which test the user's Vault
+		step = "rehearse"
 	}
-	r.RunID, r.Profile, r.Ended = step.RunID(), step.Profile(), time.Now()
-	report.Judge(r, nil)
+	r.Ended = time.Now()
+	upgrade.Conclude(r, step)
 	return Result{r, g.rollback}
 }
 
@@ -154,8 +150,8 @@ func (g *gate) notChecked(format string, args ...any) {
 
 // The checks that stand for a step without a result.
 var (
-	checkStep     = upgrade.Proof("upgrade-check", "the check produces a result", nil, "")
-	rehearsalStep = upgrade.Proof("upgrade-rehearse", "the rehearsal produces a result", nil, "")
+	checkStep     = report.UpgradeCheck("upgrade-check", "the check produces a result", "", "")
+	rehearsalStep = report.UpgradeCheck("upgrade-rehearse", "the rehearsal produces a result", "", "")
 )
 
 // noResult records why a step has no result. A failure of the cluster does not replace the answer NO.
@@ -221,33 +217,15 @@ func (g *gate) testCluster(ctx context.Context) {
 const rehearsalScope = "this Vault's data and behavior on the new version, and the rollback"
 
 func (g *gate) addCheck(checked *upgrade.Result) {
-	r := g.report
-	checks, accepted := checked.Section()
-	for _, c := range r.Checks { // the manifests may have the same warnings
-		if c.ID == maintenance.CheckID || c.ID == nextstart.ElectionCheckID && c.Status == report.Passed {
-			checks = slices.DeleteFunc(checks, func(other report.Check) bool { return other.ID == c.ID })
-		}
-	}
-	r.Checks = append(r.Checks, checks...)
-	if note := checked.Maintenance().Note; note != "" {
-		r.Remarks = append(r.Remarks, note)
-	}
-	for _, a := range accepted {
-		if !slices.Contains(r.Accepted, a) {
-			r.Accepted = append(r.Accepted, a)
-		}
-	}
-	about := checked.Report().Target
+	r, about := g.report, checked.Report().Target
+	checked.AddTo(r)
 	r.Target.KubernetesVersion, r.Target.VaultVersion, r.Target.Images = about.KubernetesVersion, about.VaultVersion, about.Images
 	r.Upgrade.From, r.Upgrade.To, r.Upgrade.Image = checked.From, checked.To, checked.Image
-	r.Upgrade.NotChecked = append(r.Upgrade.NotChecked, checked.Limits()...)
 }
 
 func (g *gate) runRehearsal(ctx context.Context, vault *target.Target) {
-	opts := g.Rehearsal
-	opts.Kubeconfig = ""            // the rollback script selects it
-	opts.PermissionsVerified = true // by the preflight
-	opts.Accepted = g.report.Accepted
+	r, opts := g.report, g.Rehearsal
+	opts.Accepted = r.Accepted
 	if g.RehearsalTimeout != nil {
 		opts.Timeout = g.RehearsalTimeout()
 	}
@@ -256,13 +234,31 @@ func (g *gate) runRehearsal(ctx context.Context, vault *target.Target) {
 		g.noResult(rehearsalStep, err)
 		return
 	}
-	evaluated := rehearsed.Report(g.report.Target)
-	maps.Copy(g.report.Target.Images, evaluated.Target.Images)
-	rehearsed.AddTo(g.report)
-	if steps := rehearsed.Runbook; len(steps) > 0 {
-		g.rollback = runbook.Script{
-			Cluster: g.report.Target.Cluster, Namespace: g.report.Target.Namespace, Version: rehearsed.From,
-			Kubeconfig: g.Rehearsal.Kubeconfig, Snapshot: steps[:1], Restore: steps[1:],
-		}
+	rehearsed.AddTo(r)
+	if copied := rehearsed.New; copied.ImageID != "" {
+		r.Target.Images[copied.Image] = copied.ImageID
+	}
+	adviseOnKnownChanges(r, rehearsed.From, rehearsed.To)
+
+	back, err := g.runbook(ctx, vault, rehearsed.Back.Image, "") // the script selects the kubeconfig
+	if err != nil {
+		g.noResult(rehearsalStep, fmt.Errorf("cannot generate the rollback script: %w", err))
+		return
+	}
+	back.Context = g.Context
+	g.rollback = runbook.Script{
+		Cluster: r.Target.Cluster, Namespace: r.Target.Namespace, Version: rehearsed.From,
+		Kubeconfig: g.Kubeconfig, Snapshot: []runbook.Step{back.Before()}, Restore: back.Back(),
+	}
+}
+
+// adviseOnKnownChanges gives each probe that shows a known change the fix of that change.
+func adviseOnKnownChanges(r *report.Report, from, to string) {
+	c := r.Checks[slices.IndexFunc(r.Checks, func(c report.Check) bool { return c.ID == report.RehearseNewID })]
+	for i, f := range c.Findings {
+		c.Findings[i].Advice = cmp.Or(upgrade.AdviceFor(f.Confirms, from, to), f.Advice)
+	}
+	for i, w := range c.WarningDetails {
+		c.WarningDetails[i].Advice = cmp.Or(upgrade.AdviceFor(w.Cause, from, to), w.Advice)
 	}
 }

@@ -32,20 +32,15 @@ type cluster struct {
 	ran                                          []string
 	// rootErr is why the copies have no root token.
 	rootErr error
-	// verifications counts the steps that would verify the permissions in Vault.
-	verifications int
+	// runbookErr is why there is no rollback script.
+	runbookErr error
 }
 
 func healthy() *cluster {
-	vault := runbook.Vault{
-		Namespace: "vault", StatefulSet: "vault", Container: "vault", Program: "vault", Image: "hashicorp/vault:1.21.4", Replicas: 3,
-		Selector: "component=server", Storage: "raft", Claims: []string{"data-vault-0"}, Snapshot: "before-upgrade.snap",
-	}
 	return &cluster{
 		checked: &upgrade.Result{From: "1.21.4", To: "2.0.4", Image: "hashicorp/vault:2.0.4", TestPod: &upgrade.TestPodResult{Version: "2.0.4"}},
 		rehearsed: &vaultcopy.Result{
 			From: "1.21.4", To: "2.0.4", Outage: 2.7, New: vaultcopy.Trial{Open: 12, Whole: 30}, Back: vaultcopy.Trial{Open: 11.5, Whole: 30},
-			Runbook: append([]runbook.Step{vault.Before()}, vault.Back()...),
 		},
 	}
 }
@@ -58,9 +53,8 @@ func (c *cluster) gate(ctx context.Context, opts Options) Result {
 		return &target.Target{ClusterName: "staging", Namespace: "vault"}, c.findErr
 	}
 	return run(ctx, opts, steps{
-		preflight: func(_ context.Context, _ *target.Target, opts vaultcopy.Options) error {
+		preflight: func(_ context.Context, _ *target.Target, _ vaultcopy.Options) error {
 			c.ran = append(c.ran, "preflight")
-			c.countVerification(opts)
 			return c.preflightErr
 		},
 		check: func(_ context.Context, _ *target.Target, opts upgrade.Options) (*upgrade.Result, error) {
@@ -69,20 +63,20 @@ func (c *cluster) gate(ctx context.Context, opts Options) Result {
 		},
 		rehearse: func(_ context.Context, _ *target.Target, opts vaultcopy.Options) (*vaultcopy.Result, error) {
 			c.ran = append(c.ran, "rehearse "+opts.To)
-			c.countVerification(opts)
 			if c.rootErr != nil {
 				c.rehearsed.Accept(opts.Accepted)
 				c.rehearsed.OmitRootProbes(c.rootErr)
 			}
 			return c.rehearsed, c.rehearseErr
 		},
+		runbook: func(context.Context, *target.Target, string, string) (runbook.Vault, error) {
+			vault := runbook.Vault{
+				Namespace: "vault", StatefulSet: "vault", Container: "vault", Program: "vault", Image: "hashicorp/vault:1.21.4", Replicas: 3,
+				Selector: "component=server", Storage: "raft", Claims: []string{"data-vault-0"}, Snapshot: "before-upgrade.snap",
+			}
+			return vault, c.runbookErr
+		},
 	})
-}
-
-func (c *cluster) countVerification(opts vaultcopy.Options) {
-	if !opts.PermissionsVerified {
-		c.verifications++
-	}
 }
 
 func (c *cluster) affectedBy(effect upgrade.Effect) {
@@ -100,7 +94,7 @@ func summary(t *testing.T, r Result) string {
 func TestOneVerdictForAllSteps(t *testing.T) {
 	const checked, rehearsed = "preflight, check 2.0.4", "preflight, check 2.0.4, rehearse 2.0.4"
 	denied, down := errors.New("permission denied"), fmt.Errorf("%w: no route", vaultcopy.ErrCluster)
-	broken := []upgrade.Hit{{Where: "GET kv/app", What: "403"}}
+	broken := []vaultcopy.Hit{{Where: "GET kv/app", What: "403"}}
 	for name, c := range map[string]struct {
 		change    func(*cluster)
 		checkOnly bool
@@ -108,7 +102,8 @@ func TestOneVerdictForAllSteps(t *testing.T) {
 		ran, text string
 	}{
 		"healthy":                {change: func(*cluster) {}, ran: rehearsed, text: "Expected outage: 2.70 s"},
-		"only the check":         {change: func(*cluster) {}, checkOnly: true, ran: "check 2.0.4", text: "the rehearsal is turned off"},
+		"only the check":         {change: func(*cluster) {}, checkOnly: true, ran: "check 2.0.4", text: ": GO\n  Cluster staging, namespace vault\n  No blocking problem was found.\n    - The upgrade was not rehearsed."},
+		"what the check omits":   {change: func(*cluster) {}, checkOnly: true, ran: "check 2.0.4", text: "the rehearsal is turned off"},
 		"a warning":              {change: func(c *cluster) { c.affectedBy(upgrade.EffectPeople) }, ran: rehearsed, text: "Warnings:"},
 		"clients break":          {change: func(c *cluster) { c.affectedBy(upgrade.EffectClients) }, exitCode: 1, ran: rehearsed, text: "policy ci"},
 		"Vault does not start":   {change: func(c *cluster) { c.affectedBy(upgrade.EffectStart) }, exitCode: 1, ran: checked, text: "would not start"},
@@ -120,6 +115,7 @@ func TestOneVerdictForAllSteps(t *testing.T) {
 		},
 		"the check is incomplete": {change: func(c *cluster) { c.checked.TestPod.Untried = "no image" }, exitCode: 2, ran: rehearsed, text: "no image"},
 		"the check fails":         {change: func(c *cluster) { c.checkErr = denied }, exitCode: 2, ran: checked, text: "permission denied"},
+		"no rollback script":      {change: func(c *cluster) { c.runbookErr = denied }, exitCode: 2, ran: rehearsed, text: "rollback script"},
 		"no cluster is selected":  {change: func(c *cluster) { c.findErr = ErrNoCluster }, exitCode: 2, text: "no cluster is selected"},
 		"no Vault is found":       {change: func(c *cluster) { c.findErr = errors.New("no Vault") }, exitCode: 3, text: "no Vault"},
 		"the cluster fails":       {change: func(c *cluster) { c.rehearseErr = down }, exitCode: 3, ran: rehearsed, text: "no route"},
@@ -140,7 +136,7 @@ func TestOneVerdictForAllSteps(t *testing.T) {
 
 func TestAnObservedDifferenceIsAWarning(t *testing.T) {
 	vault := healthy()
-	vault.rehearsed.Changed = []upgrade.Hit{{Where: "GET sys//mounts", What: "400"}}
+	vault.rehearsed.Changed = []vaultcopy.Hit{{Where: "GET sys//mounts", What: "400"}}
 	text := summary(t, vault.gate(t.Context(), Options{}))
 	NewWithT(t).Expect(text).To(MatchRegexp(`(?s): GO\n.*Warnings:.*GET sys//mounts: 400.*Not checked:`))
 }
@@ -156,7 +152,7 @@ func TestAnObservedChangeIsNotListedAsUnchecked(t *testing.T) {
 			_, unchecked, _ := strings.Cut(summary(t, vault.gate(t.Context(), Options{})), "Not checked:")
 			g.Expect(unchecked).To(ContainSubstring(change.Title))
 
-			observed := []upgrade.Hit{{Where: "GET kv/app", What: "differs"}}
+			observed := []vaultcopy.Hit{{Where: "GET kv/app", What: "differs"}}
 			vault.rehearsed.New.KnownChanges = map[string]string{"GET kv/app": id}
 			if blocks {
 				vault.rehearsed.New.Refused = observed
@@ -167,14 +163,14 @@ func TestAnObservedChangeIsNotListedAsUnchecked(t *testing.T) {
 			findings, unchecked, _ := strings.Cut(summary(t, result), "Not checked:")
 			g.Expect(findings).To(ContainSubstring(change.Fix[1:]))
 			g.Expect(unchecked).NotTo(ContainSubstring(change.Title))
-			g.Expect(result.Answer() == upgrade.No).To(Equal(blocks))
+			g.Expect(result.Report.Answer() == report.No).To(Equal(blocks))
 		})
 	}
 }
 
 func TestAFailedProbeHasAFix(t *testing.T) {
 	vault := healthy()
-	vault.rehearsed.New.Refused = []upgrade.Hit{{Where: "PUT pki/sign/app", What: "400"}}
+	vault.rehearsed.New.Refused = []vaultcopy.Hit{{Where: "PUT pki/sign/app", What: "400"}}
 	vault.rehearsed.New.KnownChanges = map[string]string{"PUT pki/sign/app": ""}
 	text := summary(t, vault.gate(t.Context(), Options{}))
 	NewWithT(t).Expect(text).To(MatchRegexp(`Requests that work today fail.*\s+- PUT pki/sign/app: 400\s+Fix: Look up`))
@@ -189,7 +185,7 @@ func TestTheMaintenanceOfTheNewVersionIsReported(t *testing.T) {
 		g, vault := NewWithT(t), healthy()
 		vault.checked.ToProduct, vault.checked.From, vault.checked.To = target.ProductVault, c.from, c.to
 		result := vault.gate(t.Context(), Options{})
-		g.Expect(result.Answer()).To(Equal(upgrade.Go))
+		g.Expect(result.Report.Answer()).To(Equal(report.Go))
 		g.Expect(summary(t, result)).To(MatchRegexp(c.want))
 	}
 }
@@ -215,14 +211,14 @@ func TestAGateWithoutKeysIsInconclusiveUnlessAccepted(t *testing.T) {
 	g.Expect(report.ExitCode(limited.Report.Verdict)).To(Equal(2))
 	g.Expect(summary(t, limited)).To(MatchRegexp(`(?s)CANNOT TELL.*sharesFile.*--accepted.*With the recovery keys`))
 
-	accepted := withoutKeys(report.Acceptance{Check: upgrade.RehearseKeysID, Until: "2999-01-01"})
-	g.Expect(accepted.Answer()).To(Equal(upgrade.Go))
+	accepted := withoutKeys(report.Acceptance{Check: report.RehearseKeysID, Until: "2999-01-01"})
+	g.Expect(accepted.Report.Answer()).To(Equal(report.Go))
 	g.Expect(summary(t, accepted)).To(ContainSubstring("with 1 accepted finding"))
 }
 
 func TestOneCauseIsOneFinding(t *testing.T) {
 	g, vault := NewWithT(t), healthy()
-	vault.rehearsed.New.Refused = []upgrade.Hit{{Where: "GET kv/app", What: "403"}}
+	vault.rehearsed.New.Refused = []vaultcopy.Hit{{Where: "GET kv/app", What: "403"}}
 	vault.rehearsed.New.KnownChanges = map[string]string{"GET kv/app": "known-change"}
 	g.Expect(summary(t, vault.gate(t.Context(), Options{}))).To(MatchRegexp(`(?s)1 finding blocks.*- GET kv/app`), "the check missed it")
 
@@ -230,7 +226,7 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 	g.Expect(summary(t, vault.gate(t.Context(), Options{}))).
 		To(MatchRegexp(`(?s)1 finding blocks.*known-change: .*policy ci.*confirmed by rehearse-new: GET kv/app`))
 
-	vault.rehearsed.New.Refused = append(vault.rehearsed.New.Refused, upgrade.Hit{Where: "GET kv/other", What: "500"})
+	vault.rehearsed.New.Refused = append(vault.rehearsed.New.Refused, vaultcopy.Hit{Where: "GET kv/other", What: "500"})
 	g.Expect(summary(t, vault.gate(t.Context(), Options{}))).To(ContainSubstring("2 findings block"))
 }
 
@@ -244,8 +240,8 @@ func TestAnErrorIsNotListedAsABlockingFinding(t *testing.T) {
 
 func TestPermissionsInVaultAreVerifiedOnce(t *testing.T) {
 	g, vault := NewWithT(t), healthy()
-	g.Expect(vault.gate(t.Context(), Options{}).Answer()).To(Equal(upgrade.Go))
-	g.Expect(vault.verifications).To(Equal(1))
+	g.Expect(vault.gate(t.Context(), Options{}).Report.Answer()).To(Equal(report.Go))
+	g.Expect(vault.ran).To(HaveExactElements("preflight", "check 2.0.4", "rehearse 2.0.4"))
 }
 
 func TestAMissingPermissionIsInEveryReport(t *testing.T) {
@@ -253,7 +249,7 @@ func TestAMissingPermissionIsInEveryReport(t *testing.T) {
 	g, vault, artifacts := NewWithT(t), healthy(), t.TempDir()
 	vault.preflightErr = fmt.Errorf("%w: %s", target.ErrNoPrivilege, missing)
 	result := vault.gate(t.Context(), Options{})
-	g.Expect(result.Answer()).To(Equal(upgrade.Unsure))
+	g.Expect(result.Report.Answer()).To(Equal(report.CannotTell))
 	g.Expect(result.Report.Broken).To(BeEmpty())
 	g.Expect(result.Write(artifacts)).To(Succeed())
 
@@ -267,7 +263,7 @@ func TestAMissingPermissionIsInEveryReport(t *testing.T) {
 func TestAnInterruptedGateCannotTell(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	NewWithT(t).Expect(healthy().gate(ctx, Options{}).Answer()).To(Equal(upgrade.Unsure))
+	NewWithT(t).Expect(healthy().gate(ctx, Options{}).Report.Answer()).To(Equal(report.CannotTell))
 }
 
 // acceptAll returns the acceptances that --write-accepted records for a result.
@@ -284,18 +280,18 @@ func acceptAll(t *testing.T, r Result) []report.Acceptance {
 
 func TestFindingsOfTheRehearsalAreAcceptedSeparately(t *testing.T) {
 	g, vault := NewWithT(t), healthy()
-	vault.rehearsed.New.Refused = []upgrade.Hit{{Where: "GET kv/app", What: "403"}}
+	vault.rehearsed.New.Refused = []vaultcopy.Hit{{Where: "GET kv/app", What: "403"}}
 	opts := Options{Check: upgrade.Options{Acceptances: acceptAll(t, vault.gate(t.Context(), Options{}))}}
 	g.Expect(summary(t, vault.gate(t.Context(), opts))).To(ContainSubstring(": GO with 1 accepted finding\n"))
 
 	vault.rehearsed.New.Stopped = true
-	g.Expect(vault.gate(t.Context(), opts).Answer()).To(Equal(upgrade.Unsure), "the last steps did not run")
+	g.Expect(vault.gate(t.Context(), opts).Report.Answer()).To(Equal(report.CannotTell), "the last steps did not run")
 
 	vault.rehearsed.New.Stopped, vault.rehearsed.New.Whole = false, 0
-	g.Expect(vault.gate(t.Context(), opts).Answer()).To(Equal(upgrade.Unsure), "the copy was not compared")
+	g.Expect(vault.gate(t.Context(), opts).Report.Answer()).To(Equal(report.CannotTell), "the copy was not compared")
 
-	vault.rehearsed.New.Refused = append(vault.rehearsed.New.Refused, upgrade.Hit{Where: `policy "app"`, What: "is missing"})
-	g.Expect(vault.gate(t.Context(), opts).Answer()).To(Equal(upgrade.No))
+	vault.rehearsed.New.Refused = append(vault.rehearsed.New.Refused, vaultcopy.Hit{Where: `policy "app"`, What: "is missing"})
+	g.Expect(vault.gate(t.Context(), opts).Report.Answer()).To(Equal(report.No))
 }
 
 // To see the report, run: go test ./suites/internal/gate -run TestSampleReport -args -sample DIR
@@ -314,13 +310,13 @@ func TestSampleReport(t *testing.T) {
 			vault.checked.Passed = append(vault.checked.Passed, c)
 		}
 	}
-	vault.rehearsed.New.Refused = []upgrade.Hit{{Where: "GET kv/data//app", What: "it succeeded on the current version, and now fails with 400"}}
+	vault.rehearsed.New.Refused = []vaultcopy.Hit{{Where: "GET kv/data//app", What: "it succeeded on the current version, and now fails with 400"}}
 	vault.rehearsed.Compared = map[string]int{"policies": 44, "entities": 243, "leases": 3000}
 	vault.rehearsed.Coverage = &report.UpgradeCoverage{Mounts: report.ComparedObjects{Compared: 12}, Roles: report.ComparedObjects{Compared: 40}}
 	accepted := report.Acceptance{Check: "templated-wildcards", Owner: "platform", Reason: "this job is being retired", Until: "2099-03-31"}
 	result := vault.gate(t.Context(), Options{
 		Manifests: compared(t, chart(t, "1.21.4"), chart(t, "2.0.4")),
-		Check:     upgrade.Options{Acceptances: []report.Acceptance{accepted}}, Rehearsal: vaultcopy.Options{Kubeconfig: "/home/me/.kube/config"},
+		Check:     upgrade.Options{Acceptances: []report.Acceptance{accepted}}, Kubeconfig: "/home/me/.kube/config",
 	})
 	artifacts := *sample
 	if artifacts == "" {

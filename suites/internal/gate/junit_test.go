@@ -16,7 +16,7 @@ import (
 
 func TestEachFindingIsInTheJUnitFileOfOneStep(t *testing.T) {
 	const noFile = -1
-	broken := []upgrade.Hit{{Where: "GET kv/app", What: "403"}}
+	broken := []vaultcopy.Hit{{Where: "GET kv/app", What: "403"}}
 	for name, c := range map[string]struct {
 		change           func(*cluster)
 		check, rehearsal int

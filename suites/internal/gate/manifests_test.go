@@ -8,6 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/imitation"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	_ "github.com/vaultproof/vaultproof/suites" // the checks of lint
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -44,25 +45,25 @@ func TestOnlyWhatTheChangeIntroducesFails(t *testing.T) {
 	immutable := strings.Replace(deployed, "podManagementPolicy: Parallel", "podManagementPolicy: OrderedReady", 1)
 	for name, c := range map[string]struct {
 		next, to  string
-		want      upgrade.Answer
+		want      report.Answer
 		ran, text string
 	}{
-		"a harmless tag":       {next: chart(t, "2.0.4"), want: upgrade.Go, ran: tested, text: "deployed manifests already have"},
-		"the same version":     {next: deployed, want: upgrade.Go, text: "Vault stays at version 1.21.4"},
-		"an immutable field":   {next: immutable, want: upgrade.No, text: "spec.podManagementPolicy changes"},
-		"a downgrade":          {next: chart(t, "1.21.1"), want: upgrade.No, text: "downgrade: "},
-		"a tag without number": {next: chart(t, "latest"), want: upgrade.Unsure, text: "or pass --to"},
-		"that tag with --to":   {next: chart(t, "latest"), to: "2.0.4", want: upgrade.Go, ran: tested},
+		"a harmless tag":       {next: chart(t, "2.0.4"), want: report.Go, ran: tested, text: "deployed manifests already have"},
+		"the same version":     {next: deployed, want: report.Go, text: "Vault stays at version 1.21.4"},
+		"an immutable field":   {next: immutable, want: report.No, text: "spec.podManagementPolicy changes"},
+		"a downgrade":          {next: chart(t, "1.21.1"), want: report.No, text: "downgrade: "},
+		"a tag without number": {next: chart(t, "latest"), want: report.CannotTell, text: "or pass --to"},
+		"that tag with --to":   {next: chart(t, "latest"), to: "2.0.4", want: report.Go, ran: tested},
 		"another repository": {
-			next: strings.ReplaceAll(chart(t, "2.0.4"), "hashicorp/vault:", "registry.example/vault:"), want: upgrade.Go,
+			next: strings.ReplaceAll(chart(t, "2.0.4"), "hashicorp/vault:", "registry.example/vault:"), want: report.Go,
 			ran: "preflight, check registry.example/vault:2.0.4, rehearse registry.example/vault:2.0.4",
 		},
-		"another version": {next: chart(t, "2.0.3"), to: "2.0.4", want: upgrade.Go, ran: tested, text: "because --to selects 2.0.4"},
+		"another version": {next: chart(t, "2.0.3"), to: "2.0.4", want: report.Go, ran: tested, text: "because --to selects 2.0.4"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, vault := NewWithT(t), healthy()
 			result := vault.gate(t.Context(), Options{Manifests: compared(t, deployed, c.next), Check: upgrade.Options{To: c.to}})
-			g.Expect(result.Answer()).To(Equal(c.want), summary(t, result))
+			g.Expect(result.Report.Answer()).To(Equal(c.want), summary(t, result))
 			g.Expect(strings.Join(vault.ran, ", ")).To(Equal(c.ran))
 			g.Expect(summary(t, result)).To(ContainSubstring(c.text))
 		})
@@ -73,7 +74,7 @@ func TestSlowElectionIsOneWarning(t *testing.T) {
 	g, vault := NewWithT(t), healthy()
 	linted := compared(t, chart(t, "2.0.3"), chart(t, "2.0.4"))
 	result := vault.gate(t.Context(), Options{Manifests: linted})
-	g.Expect(result.Answer()).To(Equal(upgrade.Go))
+	g.Expect(result.Report.Answer()).To(Equal(report.Go))
 	g.Expect(strings.Count(summary(t, result), "Set performance_multiplier = 1")).To(Equal(1), summary(t, result))
 }
 
@@ -83,7 +84,7 @@ func TestIPCLockInBothManifestsDoesNotBlock(t *testing.T) {
 	for from, to := range map[string]string{"1.21.4": "2.0.1", "2.0.1": "2.0.4"} {
 		linted := compared(t, withLock.Replace(chart(t, from)), withLock.Replace(chart(t, to)))
 		result := healthy().gate(t.Context(), Options{Manifests: linted})
-		NewWithT(t).Expect(result.Answer()).To(Equal(upgrade.Go), summary(t, result))
+		NewWithT(t).Expect(result.Report.Answer()).To(Equal(report.Go), summary(t, result))
 	}
 }
 
@@ -101,7 +102,7 @@ func TestAFileOfLintAcceptsTheSameFindings(t *testing.T) {
 	linted := compared(t, chart(t, "1.21.4"), chart(t, "2.0.1"))
 	opts := Options{Manifests: linted, Check: upgrade.Options{Acceptances: acceptAll(t, Result{Report: linted.Report()})}}
 	result := healthy().gate(t.Context(), opts)
-	NewWithT(t).Expect(result.Answer()).To(Equal(upgrade.Go), summary(t, result))
+	NewWithT(t).Expect(result.Report.Answer()).To(Equal(report.Go), summary(t, result))
 }
 
 const injectorManifests = `
@@ -131,30 +132,30 @@ func TestAChartUpgradeListsAndEvaluatesItsComponents(t *testing.T) {
 	server := chart(t, "1.21.4")
 	for name, c := range map[string]struct {
 		from, to string
-		want     upgrade.Answer
+		want     report.Answer
 		text     string
 	}{
-		"a patch of the agent": {"1.21.2", "1.21.4", upgrade.Go, `production.\s+Changed images and scripts:.*injects: the image changes from \S+2 to \S+4`},
-		"a newer agent":        {"1.21.2", "2.0.4", upgrade.Go, `Warnings:.*later release line.*Not checked:.*injects`},
-		"a broken agent":       {"1.21.2", "2.0.1", upgrade.No, `What breaks:\s+image-ipc-lock.*injects`},
-		"a broken sidecar":     {"1.21.3", "2.0.0", upgrade.No, `What breaks:\s+image-capability.*container sidecar`},
-		"an unpinned agent":    {"1.21.2", "latest", upgrade.Go, `Warnings:.*is not a version`},
-		"an older injector":    {"1.7.2", "1.6.0", upgrade.Go, `Warnings:.*downgraded from 1.7.2 to 1.6.0`},
-		"a major injector":     {"1.7.2", "2.0.1", upgrade.Go, `Warnings:.*new major version`},
-		"a start script":       {"--first", "confidential", upgrade.Go, `injector: the start script changes`},
-		"a script file":        {"hello", "confidential", upgrade.Go, `start.sh of ConfigMap \S*scripts changes`},
+		"a patch of the agent": {"1.21.2", "1.21.4", report.Go, `production.\s+Changed images and scripts:.*injects: the image changes from \S+2 to \S+4`},
+		"a newer agent":        {"1.21.2", "2.0.4", report.Go, `Warnings:.*later release line.*Not checked:.*injects`},
+		"a broken agent":       {"1.21.2", "2.0.1", report.No, `What breaks:\s+image-ipc-lock.*injects`},
+		"a broken sidecar":     {"1.21.3", "2.0.0", report.No, `What breaks:\s+image-capability.*container sidecar`},
+		"an unpinned agent":    {"1.21.2", "latest", report.Go, `Warnings:.*is not a version`},
+		"an older injector":    {"1.7.2", "1.6.0", report.Go, `Warnings:.*downgraded from 1.7.2 to 1.6.0`},
+		"a major injector":     {"1.7.2", "2.0.1", report.Go, `Warnings:.*new major version`},
+		"a start script":       {"--first", "confidential", report.Go, `injector: the start script changes`},
+		"a script file":        {"hello", "confidential", report.Go, `start.sh of ConfigMap \S*scripts changes`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
 			opts := Options{Manifests: compared(t, server+injectorManifests, server+strings.Replace(injectorManifests, c.from, c.to, 1))}
 			result := healthy().gate(t.Context(), opts)
-			g.Expect(result.Answer()).To(Equal(c.want), summary(t, result))
+			g.Expect(result.Report.Answer()).To(Equal(c.want), summary(t, result))
 			g.Expect(result.Report.Upgrade.Changed).To(HaveLen(1))
 			g.Expect(summary(t, result)).To(MatchRegexp("(?s)" + c.text))
 			g.Expect(summary(t, result)).NotTo(ContainSubstring("confidential"))
-			if c.want == upgrade.No {
+			if c.want == report.No {
 				opts.Check.Acceptances = acceptAll(t, result)
-				g.Expect(healthy().gate(t.Context(), opts).Answer()).To(Equal(upgrade.Go))
+				g.Expect(healthy().gate(t.Context(), opts).Report.Answer()).To(Equal(report.Go))
 			}
 		})
 	}

@@ -34,37 +34,37 @@ func TestAnAcceptanceCoversOnlyItsHit(t *testing.T) {
 	const covered, uncovered = "GO with 1 accepted finding", "What breaks:"
 	for name, c := range map[string]struct {
 		result *Result
-		want   Answer
+		want   report.Answer
 		text   string
 	}{
-		"the same hit":            {result(known), Go, covered},
-		"another message":         {result(reworded), Go, covered},
-		"another detail":          {result(worse), No, uncovered},
-		"another namespace":       {result(nested), No, uncovered},
-		"another policy":          {result(known, added), No, uncovered},
-		"some policies unread":    {partlyUnread, No, uncovered},
-		"all the policies unread": {&Result{Unread: unread, workload: "StatefulSet vault"}, Unsure, "policies could not be checked"},
+		"the same hit":            {result(known), report.Go, covered},
+		"another message":         {result(reworded), report.Go, covered},
+		"another detail":          {result(worse), report.No, uncovered},
+		"another namespace":       {result(nested), report.No, uncovered},
+		"another policy":          {result(known, added), report.No, uncovered},
+		"some policies unread":    {partlyUnread, report.No, uncovered},
+		"all the policies unread": {&Result{Unread: unread, workload: "StatefulSet vault"}, report.CannotTell, "policies could not be checked"},
 	} {
 		c.result.accepted = written
-		if got, text := c.result.Answer(), printed(t, c.result); got != c.want || !strings.Contains(text, c.text) {
+		if got, text := c.result.Report().Answer(), printed(t, c.result); got != c.want || !strings.Contains(text, c.text) {
 			t.Errorf("%s: got %s and %q, want %s and %q", name, got, text, c.want, c.text)
 		}
 		c.result.accepted = []report.Acceptance{{Check: change.ID, Until: "2999-01-01"}}
-		if got := c.result.Answer(); got != Go {
-			t.Errorf("%s: got %s with an entry without a cause, want %s", name, got, Go)
+		if got := c.result.Report().Answer(); got != report.Go {
+			t.Errorf("%s: got %s with an entry without a cause, want %s", name, got, report.Go)
 		}
 	}
 }
 
 // Release 56bb42a wrote this cause.
 func TestAReleasedAcceptanceCoversOnlyItsHit(t *testing.T) {
-	for key, want := range map[string]Answer{"vault.hcl": Go, "other.hcl": No} {
+	for key, want := range map[string]report.Answer{"vault.hcl": report.Go, "other.hcl": report.No} {
 		hits := raftMlock(with(&facts{container: "vault", config: map[string]string{"ConfigMap vault/vault-config, key " + key: `storage "raft" {}`}}))
 		r := &Result{
 			Findings: []Finding{{Change{ID: "raft-mlock", Effect: EffectStart}, hits}}, Ended: time.Now(),
 			accepted: []report.Acceptance{{Check: "raft-mlock", Cause: "raft-mlock/4db22f7f", Until: "2999-01-01"}},
 		}
-		if got := r.Answer(); len(hits) != 1 || got != want {
+		if got := r.Report().Answer(); len(hits) != 1 || got != want {
 			t.Errorf("%s: got %s for %v, want %s", key, got, hits, want)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
 const chartStorage = "storage \"raft\" {\n  path = \"/vault/data\"\n}\n"
@@ -71,7 +72,7 @@ func blockers(r *Result) (ids []string) {
 func printed(t *testing.T, r *Result) string {
 	t.Helper()
 	var out strings.Builder
-	if err := report.VerboseSummary(&out, r.Summary()); err != nil {
+	if err := report.VerboseSummary(&out, r.Report()); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
@@ -122,12 +123,12 @@ func TestImageChangesWithoutATestPod(t *testing.T) {
 		"mlock as root":                {chartVault(addIPCLock, mlockOn, asRoot, bypassEntrypoint), "2.0.4", ""},
 		"mlock within the rlimit":      {chartVault(mlockOn, func(f *facts) { f.runsWithoutIPCLock = true }), "2.0.4", ""},
 	} {
-		r, want := judged(t, c.facts, "1.21.1", c.to), No
+		r, want := judged(t, c.facts, "1.21.1", c.to), report.No
 		if c.want == "" {
-			want = Go
+			want = report.Go
 		}
-		if got := strings.Join(blockers(r), " "); got != c.want || r.Answer() != want {
-			t.Errorf("%s: %s with findings %q, want %s with %q", name, r.Answer(), got, want, c.want)
+		if got := strings.Join(blockers(r), " "); got != c.want || r.Report().Answer() != want {
+			t.Errorf("%s: %s with findings %q, want %s with %q", name, r.Report().Answer(), got, want, c.want)
 		}
 	}
 }
@@ -142,31 +143,31 @@ func TestTestPodOverrulesTheList(t *testing.T) {
 		facts               *facts
 		from, to            string
 		testPod             TestPodResult
-		want                Answer
+		want                report.Answer
 		findings, overruled string
 	}{
-		"a build without the file capability": {chartVault(), "1.21.4", "2.0.1", started, Go, "", "image-ipc-lock"},
-		"the official image":                  {chartVault(), "1.21.4", "2.0.1", exited, No, "image-ipc-lock", ""},
-		"no test pod":                         {chartVault(), "1.21.4", "2.0.1", TestPodResult{Untried: "no node"}, No, "image-ipc-lock", ""},
-		"a failure that is not listed":        {chartVault(), "1.21.4", "2.0.4", exited, No, "", ""},
-		"a high memlock limit":                {chartVault(addIPCLock, configured("disable_mlock = false\n"+chartStorage)), "1.21.4", "2.0.4", started, Go, "", "image-mlock"},
-		"an audit device that was accepted":   {chartVault(executable), "1.20.0", "1.20.4", started, Go, "", "audit-mode"},
-		"an audit device that was rejected":   {chartVault(executable), "1.20.0", "2.0.1", rejected, No, "audit-mode", "image-ipc-lock"},
+		"a build without the file capability": {chartVault(), "1.21.4", "2.0.1", started, report.Go, "", "image-ipc-lock"},
+		"the official image":                  {chartVault(), "1.21.4", "2.0.1", exited, report.No, "image-ipc-lock", ""},
+		"no test pod":                         {chartVault(), "1.21.4", "2.0.1", TestPodResult{Untried: "no node"}, report.No, "image-ipc-lock", ""},
+		"a failure that is not listed":        {chartVault(), "1.21.4", "2.0.4", exited, report.No, "", ""},
+		"a high memlock limit":                {chartVault(addIPCLock, configured("disable_mlock = false\n"+chartStorage)), "1.21.4", "2.0.4", started, report.Go, "", "image-mlock"},
+		"an audit device that was accepted":   {chartVault(executable), "1.20.0", "1.20.4", started, report.Go, "", "audit-mode"},
+		"an audit device that was rejected":   {chartVault(executable), "1.20.0", "2.0.1", rejected, report.No, "audit-mode", "image-ipc-lock"},
 		"a duplicate that the test pod lacks": {
 			chartVault(configured("disable_mlock = true\n" + chartStorage + "seal \"transit\" {\n  key_name = \"a\"\n  key_name = \"b\"\n}\n")),
-			"1.20.4", "1.21.4", started, No, "duplicate-settings", "",
+			"1.20.4", "1.21.4", started, report.No, "duplicate-settings", "",
 		},
 		"an address, which the test pod does not disprove": {
-			chartVault(environment(variable("VAULT_API_ADDR", "http://fd00::1:8200"))), "1.21.4", "2.0.4", started, No, "unbracketed-address", "",
+			chartVault(environment(variable("VAULT_API_ADDR", "http://fd00::1:8200"))), "1.21.4", "2.0.4", started, report.No, "unbracketed-address", "",
 		},
-		"a defect that needs data": {chartVault(), "1.18.5", "1.19.0", started, No, "unasked-rotations", ""},
+		"a defect that needs data": {chartVault(), "1.18.5", "1.19.0", started, report.No, "unasked-rotations", ""},
 	} {
 		r := &Result{Image: "example.com/vault:" + c.to, TestPod: &c.testPod}
 		r.tested = testedFacts(&target.Target{}, mounting(c.facts, nil), r)
 		r.classifyAll(builtInChanges(t), c.facts, version.MustParseGeneric(c.from), version.MustParseGeneric(c.to))
 		overruled := strings.Join(blockers(&Result{Findings: r.Overruled}), " ")
-		if findings := strings.Join(blockers(r), " "); r.Answer() != c.want || findings != c.findings || overruled != c.overruled {
-			t.Errorf("%s: %s with findings %q and overruled %q, want %s with %q and %q", name, r.Answer(), findings, overruled, c.want, c.findings, c.overruled)
+		if findings := strings.Join(blockers(r), " "); r.Report().Answer() != c.want || findings != c.findings || overruled != c.overruled {
+			t.Errorf("%s: %s with findings %q and overruled %q, want %s with %q and %q", name, r.Report().Answer(), findings, overruled, c.want, c.findings, c.overruled)
 		}
 		if out := printed(t, r); c.overruled != "" && (!strings.Contains(out, "- "+c.overruled+": ") || statusOf(r, c.overruled) != report.Passed) {
 			t.Errorf("%s: %s is %s in the report, and the output is:\n%s", name, c.overruled, statusOf(r, c.overruled), out)
@@ -177,11 +178,11 @@ func TestTestPodOverrulesTheList(t *testing.T) {
 func TestMissingAuditDeviceIsAManualCheck(t *testing.T) {
 	r := judged(t, chartVault(), "1.19.3", "2.0.2")
 	_, manual, _ := strings.Cut(printed(t, r), "Not checked:")
-	if r.Answer() != Go || len(r.Unread) > 0 || strings.Count(manual, "audit records could not be searched: no audit device") != 2 {
+	if r.Report().Answer() != report.Go || len(r.Unread) > 0 || strings.Count(manual, "audit records could not be searched: no audit device") != 2 {
 		t.Errorf("want GO with odd-paths and token-counters as manual checks:\n%s", printed(t, r))
 	}
-	if r.accepted = []report.Acceptance{{Check: "odd-paths", Owner: "ops", Reason: "no audit device", Until: "2999-12-31"}}; r.Answer() != Go {
-		t.Errorf("%s with an accepted manual check: %q", r.Answer(), r.Report().Reasons)
+	if r.accepted = []report.Acceptance{{Check: "odd-paths", Owner: "ops", Reason: "no audit device", Until: "2999-12-31"}}; r.Report().Answer() != report.Go {
+		t.Errorf("%s with an accepted manual check: %q", r.Report().Answer(), r.Report().Reasons)
 	}
 }
 
@@ -224,7 +225,7 @@ func TestFixNamesAnUnaffectedRelease(t *testing.T) {
 	release := regexp.MustCompile(`\d+\.\d+\.\d+`)
 	for _, c := range builtInChanges(t) {
 		named := release.FindAllString(c.Fix, -1)
-		if len(c.Gone) > 0 && (len(named) == 0 || slices.ContainsFunc(named, func(v string) bool { return !has(version.MustParseGeneric(v), c.Gone) })) {
+		if len(c.Gone) > 0 && (len(named) == 0 || slices.ContainsFunc(named, func(v string) bool { return !vaultversion.Has(version.MustParseGeneric(v), c.Gone) })) {
 			t.Errorf("%s is fixed in %v, but its fix is %q", c.ID, c.Gone, c.Fix)
 		}
 	}
@@ -234,32 +235,32 @@ func TestBlindSpots(t *testing.T) {
 	const vault, bao = target.ProductVault, target.ProductOpenBao
 	for _, c := range []struct {
 		product, from, toProduct, to string
-		want                         Answer
+		want                         report.Answer
 		text                         string
 	}{
-		{bao, "2.4.4", bao, "2.5.0", Unsure, "from OpenBao 2.4.4 to 2.5.0"},
-		{bao, "2.0.0", bao, "2.0.1", Unsure, "does not cover OpenBao"}, // not Vault's image-ipc-lock
-		{vault, "1.14.1", bao, "2.0.1", Unsure, "from Vault 1.14.1 to OpenBao 2.0.1"},
-		{bao, "2.4.4", bao, "2.4.4", Go, "GO"},
-		{vault, "1.15.6", vault, "1.16.3", Unsure, "starts at Vault 1.16, and this Vault runs 1.15.6"},
-		{vault, "1.15.6", vault, "2.0.1", No, "image-ipc-lock"},
-		{vault, "1.16.0", vault, "1.16.3", Go, "GO"},
-		{vault, "2.1.2", vault, "2.2.5", Go, "GO"},
-		{vault, "2.1.2", vault, "2.3.0", Unsure, "ends at Vault 2.2, and the new version is 2.3.0"},
+		{bao, "2.4.4", bao, "2.5.0", report.CannotTell, "from OpenBao 2.4.4 to OpenBao 2.5.0"},
+		{bao, "2.0.0", bao, "2.0.1", report.CannotTell, "does not cover OpenBao"}, // not Vault's image-ipc-lock
+		{vault, "1.14.1", bao, "2.0.1", report.CannotTell, "from Vault 1.14.1 to OpenBao 2.0.1"},
+		{bao, "2.4.4", bao, "2.4.4", report.Go, "GO"},
+		{vault, "1.15.6", vault, "1.16.3", report.CannotTell, "starts at Vault 1.16, and this Vault runs 1.15.6"},
+		{vault, "1.15.6", vault, "2.0.1", report.No, "image-ipc-lock"},
+		{vault, "1.16.0", vault, "1.16.3", report.Go, "GO"},
+		{vault, "2.1.2", vault, "2.2.5", report.Go, "GO"},
+		{vault, "2.1.2", vault, "2.3.0", report.CannotTell, "ends at Vault 2.2, and the new version is 2.3.0"},
 	} {
 		r := &Result{Product: c.product, ToProduct: c.toProduct, From: c.from, To: c.to, TestPod: &TestPodResult{Version: c.to}, Ended: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)}
 		r.classifyAll(builtInChanges(t), chartVault(), version.MustParseGeneric(c.from), version.MustParseGeneric(c.to))
-		if out := printed(t, r); r.Answer() != c.want || !strings.Contains(out, c.text) {
+		if out := printed(t, r); r.Report().Answer() != c.want || !strings.Contains(out, c.text) {
 			t.Errorf("want %s and %q in:\n%s", c.want, c.text, out)
 		}
-		if c.want != Unsure {
+		if c.want != report.CannotTell {
 			continue
 		}
-		if r.accepted = []report.Acceptance{{Check: unlistedID, Owner: "ops", Reason: "rehearsed", Until: "2026-12-31"}}; r.Answer() != Go {
-			t.Errorf("%s to %s: %s after the blind spot was accepted", c.from, c.to, r.Answer())
+		if r.accepted = []report.Acceptance{{Check: unlistedID, Owner: "ops", Reason: "rehearsed", Until: "2026-12-31"}}; r.Report().Answer() != report.Go {
+			t.Errorf("%s to %s: %s after the blind spot was accepted", c.from, c.to, r.Report().Answer())
 		}
-		if r.TestPod.Refused = []Hit{{Where: "the test pod", What: "Vault exited during startup"}}; r.Answer() != No {
-			t.Errorf("%s to %s: %s after the test pod failed", c.from, c.to, r.Answer())
+		if r.TestPod.Refused = []Hit{{Where: "the test pod", What: "Vault exited during startup"}}; r.Report().Answer() != report.No {
+			t.Errorf("%s to %s: %s after the test pod failed", c.from, c.to, r.Report().Answer())
 		}
 	}
 }

@@ -26,21 +26,21 @@ func TestNextStartDecidesTheAnswer(t *testing.T) {
 	forbidden := []assess.Gap{{What: "the TLS files", Why: "no permission"}, {What: "the seal", Why: "no permission"}}
 	for name, c := range map[string]struct {
 		next    assess.Result
-		want    Answer
+		want    report.Answer
 		status  report.Status
 		printed string
 	}{
-		"nothing":               {assess.Result{}, Go, report.Passed, ": GO"},
-		"two defects":           {assess.Result{Defects: defects}, No, report.Failed, "tls: wrong key\n      - ConfigMap vault/config: another storage"},
-		"a missing permission":  {assess.Result{Gaps: forbidden}, Go, report.Passed, "- The TLS files, the seal: no permission"},
-		"a defect despite that": {assess.Result{Defects: defects, Gaps: forbidden}, No, report.Failed, "Not checked:"},
-		"an ambiguous storage":  {assess.Result{Gaps: []assess.Gap{{What: "the storage", Why: "two files", Ambiguous: true}}}, Unsure, report.Inconclusive, "the storage could not be checked: two files"},
-		"a failed request":      {assess.Result{Gaps: []assess.Gap{{What: "the seal", Why: "timeout", Transient: true}}}, Unsure, report.Inconclusive, "the seal could not be checked: timeout"},
+		"nothing":               {assess.Result{}, report.Go, report.Passed, ": GO"},
+		"two defects":           {assess.Result{Defects: defects}, report.No, report.Failed, "tls: wrong key\n      - ConfigMap vault/config: another storage"},
+		"a missing permission":  {assess.Result{Gaps: forbidden}, report.Go, report.Passed, "- The TLS files, the seal: no permission"},
+		"a defect despite that": {assess.Result{Defects: defects, Gaps: forbidden}, report.No, report.Failed, "Not checked:"},
+		"an ambiguous storage":  {assess.Result{Gaps: []assess.Gap{{What: "the storage", Why: "two files", Ambiguous: true}}}, report.CannotTell, report.Inconclusive, "the storage could not be checked: two files"},
+		"a failed request":      {assess.Result{Gaps: []assess.Gap{{What: "the seal", Why: "timeout", Transient: true}}}, report.CannotTell, report.Inconclusive, "the seal could not be checked: timeout"},
 	} {
 		r := &Result{}
 		r.addNextStart(c.next)
-		if out := printed(t, r); r.Answer() != c.want || statusOf(r, NextStartID) != c.status || !strings.Contains(out, c.printed) {
-			t.Errorf("%s: %s with status %s, want %s with %s and %q in:\n%s", name, r.Answer(), statusOf(r, NextStartID), c.want, c.status, c.printed, out)
+		if out := printed(t, r); r.Report().Answer() != c.want || statusOf(r, NextStartID) != c.status || !strings.Contains(out, c.printed) {
+			t.Errorf("%s: %s with status %s, want %s with %s and %q in:\n%s", name, r.Report().Answer(), statusOf(r, NextStartID), c.want, c.status, c.printed, out)
 		}
 	}
 }

@@ -1,38 +1,95 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/maintenance"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
-// Section returns the checks and the acceptances for a report that has other steps too. Unlike in [Result.Report], a
-// failed check has its headline and its fix as advice.
-func (r *Result) Section() ([]report.Check, []report.Acceptance) {
-	checks := r.checks()
-	for i, c := range checks {
-		if c.Status != report.Failed {
-			continue
+// Conclude names the report of a step (gate, check, rehearse, run or watch), and gives it a verdict.
+func Conclude(r *report.Report, step string) {
+	r.RunID = "upgrade-" + step + "-" + r.Started.UTC().Format("20060102t150405")
+	// Evidence identifies the step and the versions by the profile.
+	r.Profile = fmt.Sprintf("upgrade %s from %s to %s", step, cmp.Or(r.Upgrade.From, "unknown"), cmp.Or(r.Upgrade.To, "unknown"))
+	report.Judge(r, nil)
+}
+
+// Report returns a report of only the check.
+func (r *Result) Report() *report.Report {
+	all := &report.Report{
+		Started: r.Started, Ended: r.Ended, Target: r.target, Upgrade: &report.Upgrade{From: r.From, To: r.To, Image: r.Image},
+	}
+	all.Target.Images = map[string]string{}
+	maps.Copy(all.Target.Images, r.target.Images)
+	if r.TestPod != nil && r.TestPod.ImageID != "" {
+		all.Target.Images[r.Image] = r.TestPod.ImageID
+	} else if strings.Contains(r.Image, "@") {
+		all.Target.Images[r.Image] = r.Image
+	}
+	r.AddTo(all)
+	Conclude(all, "check")
+	return all
+}
+
+// AddTo adds the checks, their acceptances, the limits and the notes to the report of an upgrade. Blocking changes are
+// MUST checks, and others are SHOULD.
+func (r *Result) AddTo(all *report.Report) {
+	for _, c := range r.checks() {
+		repeats := func(earlier report.Check) bool { // the manifests may have the same warning
+			return earlier.ID == c.ID && (c.ID == maintenance.CheckID || c.ID == nextstart.ElectionCheckID && earlier.Status == report.Passed)
 		}
-		checks[i].Advice = &report.Advice{Problem: "the new version failed in the test pod"}
-		at := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == c.ID })
-		if at >= 0 {
-			checks[i].Advice = r.Findings[at].remediation()
-		}
-		for j, f := range c.Findings {
-			if c.ID == newVersionID && r.TestPod != nil && j < len(r.TestPod.Refused) {
-				c.Findings[j].Confirms = r.predictedBy(r.TestPod.Refused[j])
-			}
-			if f.Cause == c.ID+uncheckedCause {
-				c.Findings[j].Advice = &report.Advice{Problem: "not fully checked: " + c.Assertion}
-			}
+		if !slices.ContainsFunc(all.Checks, repeats) {
+			all.Checks = append(all.Checks, r.withAdvice(c))
 		}
 	}
-	return checks, r.accepted
+	for _, a := range r.accepted {
+		if !slices.Contains(all.Accepted, a) {
+			all.Accepted = append(all.Accepted, a)
+		}
+	}
+	u := all.Upgrade
+	if pod := r.TestPod; pod == nil {
+		u.NotChecked = append(u.NotChecked, "whether the new image accepts this Vault's configuration, because the test pod is turned off")
+	} else if pod.Version != "" || len(pod.Replaced) > 0 {
+		u.TestPod = &report.TestPod{Version: pod.Version, Accepted: pod.Taken, Differences: pod.Replaced}
+	}
+	for _, unread := range r.Unread {
+		if len(unread.hidden) == 0 { // otherwise a check has no result
+			u.NotChecked = append(u.NotChecked, unread.Part+": "+unread.Why)
+		}
+	}
+	all.Remarks = slices.Concat(all.Remarks, r.notes(), r.TestPod.notes())
+}
+
+// withAdvice gives a failed check its headline and its fix, and a manual one its source.
+func (r *Result) withAdvice(c report.Check) report.Check {
+	if c.Status == report.Skipped {
+		c.Reason += ". Source: " + c.Source
+	}
+	if c.Status != report.Failed {
+		return c
+	}
+	c.Advice = &report.Advice{Problem: "the new version failed in the test pod"}
+	if at := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == c.ID }); at >= 0 {
+		c.Advice = r.Findings[at].remediation()
+	}
+	for i, f := range c.Findings {
+		if c.ID == newVersionID && r.TestPod != nil && i < len(r.TestPod.Refused) {
+			c.Findings[i].Confirms = r.predictedBy(r.TestPod.Refused[i])
+		}
+		if f.Cause == c.ID+uncheckedCause {
+			c.Findings[i].Advice = &report.Advice{Problem: "not fully checked: " + c.Assertion}
+		}
+	}
+	return c
 }
 
 // predictedBy returns the ID of the finding that predicts a failure in the test pod, or "" if no finding does.
@@ -56,19 +113,6 @@ func (r *Result) predictedBy(refused Hit) string {
 		}
 	}
 	return ""
-}
-
-// Limits lists what was not checked, in addition to the checks without a result.
-func (r *Result) Limits() (limits []string) {
-	if r.TestPod == nil {
-		limits = append(limits, "whether the new image accepts this Vault's configuration, because the test pod is turned off")
-	}
-	for _, u := range r.Unread {
-		if len(u.hidden) == 0 {
-			limits = append(limits, u.Part+": "+u.Why)
-		}
-	}
-	return limits
 }
 
 func (c Change) remediation() *report.Advice {
@@ -106,13 +150,13 @@ func (r *Result) AcceptedFindings() (all []string) {
 
 // PreventsStart reports whether Vault would not start with the new version, for a reason that is not accepted.
 func (r *Result) PreventsStart() bool {
-	if r.Answer() != No {
+	evaluated := r.Report()
+	if evaluated.Answer() != report.No {
 		return false
 	}
 	if r.TestPod != nil && r.TestPod.Version == "" && len(r.TestPod.Refused) > 0 {
 		return true
 	}
-	evaluated := r.Report()
 	return slices.ContainsFunc(r.Findings, func(f Finding) bool {
 		return f.Effect == EffectStart && !evaluated.Accepts(report.Check{ID: f.ID, Findings: Causes(f.ID, f.Hits, r.workload)})
 	})
@@ -121,44 +165,29 @@ func (r *Result) PreventsStart() bool {
 // LacksPermissions reports whether the answer is CANNOT TELL, and a denied request is one of the reasons.
 func (r *Result) LacksPermissions() bool {
 	denied := slices.ContainsFunc(r.Unread, func(u Unread) bool { return u.Blocks && u.denied })
-	return r.Answer() == Unsure && (denied || r.TestPod != nil && r.TestPod.denied)
+	return r.Report().Answer() == report.CannotTell && (denied || r.TestPod != nil && r.TestPod.denied)
 }
 
-// Summary returns the result for [report.Summary].
-func (r *Result) Summary() *report.Report {
-	to := r.To
-	if r.ToProduct != r.Product {
-		to = productName(r.ToProduct) + " " + to
+func (r *Result) notes() (notes []string) {
+	if r.involvesOpenBao() {
+		notes = append(notes, fmt.Sprintf("the upgrade is from %s %s to %s %s", productName(r.Product), r.From, productName(r.ToProduct), r.To))
 	}
-	s := r.Report()
-	s.Checks, _ = r.Section()
-	for i, c := range s.Checks {
-		if c.Status == report.Skipped { // the user needs the source for a manual check
-			s.Checks[i].Reason += ". Source: " + c.Source
-		}
-	}
-	s.Upgrade = &report.Upgrade{NotChecked: r.Limits()}
-	s.Upgrade.Text.Subject = fmt.Sprintf("Check of the upgrade from %s %s to %s (%s)", productName(r.Product), r.From, to, r.Image)
-	var overruled []string
 	for _, f := range r.Overruled {
-		overruled = append(overruled, fmt.Sprintf("%s: %s (%s)", f.ID, f.Title, hitsText(f.Hits)))
+		notes = append(notes, fmt.Sprintf("%s: dismissed for this image, because the test pod worked: %s (%s)", f.ID, f.Title, hitsText(f.Hits)))
 	}
-	s.Upgrade.Text.Lists = []report.TextList{{Title: "Dismissed for this image, because the test pod worked", Items: overruled}}
 	if len(r.Passed) > 0 {
-		s.Remarks = append(s.Remarks, "ruled out for this Vault: "+english.Count(len(r.Passed), "known change"))
+		notes = append(notes, "ruled out for this Vault: "+english.Count(len(r.Passed), "known change"))
 	}
 	if note := r.Maintenance().Note; note != "" {
-		s.Remarks = append(s.Remarks, note)
+		notes = append(notes, note)
 	}
-	if r.TestPod != nil {
-		s.Remarks = append(s.Remarks, r.TestPod.notes()...)
-		differences := report.TextList{Title: "The test pod differed from the next restart", Items: r.TestPod.Replaced}
-		s.Upgrade.Text.Lists = append(s.Upgrade.Text.Lists, differences)
-	}
-	return s
+	return notes
 }
 
 func (t *TestPodResult) notes() (notes []string) {
+	if t == nil {
+		return nil
+	}
 	if t.Taken > 0 {
 		notes = append(notes, fmt.Sprintf(
 			"the new version accepted %d items of this Vault's configuration, policies, audit devices and mounts", t.Taken))

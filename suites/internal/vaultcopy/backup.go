@@ -16,15 +16,15 @@ import (
 
 // Backup describes the snapshot file that a rehearsal restored instead of taking a snapshot.
 type Backup struct {
-	File string `json:"file"`
+	File string
 	// Taken is the time that Vault recorded in the archive; zero if the archive is corrupt.
-	Taken time.Time `json:"taken,omitzero"`
+	Taken time.Time
 	// AgeSeconds is its age at the start of the rehearsal.
-	AgeSeconds float64 `json:"ageSeconds"`
+	AgeSeconds float64
 	// MaxAgeSeconds is the age above which a drill fails; zero for any age.
-	MaxAgeSeconds float64 `json:"maxAgeSeconds,omitempty"`
+	MaxAgeSeconds float64
 	// KeysRejected means that the snapshot is intact, but the keys do not unseal it.
-	KeysRejected bool `json:"keysRejected,omitempty"`
+	KeysRejected bool
 }
 
 func (b *Backup) outdated() bool {

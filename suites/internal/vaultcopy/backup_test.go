@@ -2,18 +2,14 @@ package vaultcopy
 
 import (
 	"bytes"
-	"encoding/json"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
-	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 )
 
 // saveBackup takes a snapshot as a nightly job does.
@@ -67,36 +63,6 @@ func TestABackupIsRestoredWithOnlyTheUnsealKeys(t *testing.T) {
 				t.Errorf("got %+v with policies %v, want the contents of the snapshot", trial, p.has.has[partPolicies])
 			}
 		})
-	}
-}
-
-func TestADrillIsNotEvidenceOfAnUpgrade(t *testing.T) {
-	now := time.Now()
-	r := (&Result{From: "1.21.4", Drill: true, started: now, Back: Trial{Version: "1.21.4", Open: 12, Whole: 30},
-		Backup: &Backup{File: "nightly.snap", Taken: now.Add(-9 * time.Hour), AgeSeconds: 9 * 3600}}).finish()
-	statement, err := evidence.Statement(r.Report(report.Target{Images: map[string]string{"vault": "vault@sha256:" + strings.Repeat("a", 64)}}))
-	must(t, err)
-	var written struct {
-		Predicate struct {
-			Result        evidence.Result
-			Configuration []struct{ Name string }
-		}
-	}
-	must(t, json.Unmarshal(statement, &written))
-	claim := evidence.Claim{Result: written.Predicate.Result, About: written.Predicate.Configuration[0].Name}
-	must(t, claim.Meets(evidence.Demand{Profile: "restore drill"}, now))
-	for _, requirement := range []evidence.Demand{{Profile: "upgrade rehearse"}, {From: "1.21.4"}, {To: "1.21.4"}} {
-		if claim.Meets(requirement, now) == nil {
-			t.Errorf("a drill satisfies %+v", requirement)
-		}
-	}
-
-	var printed strings.Builder
-	must(t, report.VerboseSummary(&printed, r.Summary()))
-	for _, want := range []string{"Restore drill for Vault 1.21.4: GO", "Backup age: 9 h 0 min", "Recovery time: 12 s"} {
-		if !strings.Contains(printed.String(), want) {
-			t.Errorf("the answer lacks %q:\n%s", want, &printed)
-		}
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/tokenreview"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
 )
 
@@ -164,7 +164,7 @@ func TestRequestsOfClientsFindUnlistedChanges(t *testing.T) {
 	hit := func(where, what string) OmegaMatcher {
 		return And(HaveField("Where", MatchRegexp(where)), HaveField("What", ContainSubstring(what)))
 	}
-	g.Expect(result.Answer).To(Equal(upgrade.No))
+	g.Expect(result.Report().Answer()).To(Equal(report.No))
 	g.Expect(result.New.Refused).To(ConsistOf(
 		hit(`^PUT /v1/ssh/sign/people .* for entity "bob"`, "400"),
 		hit(`^PUT /v1/ssh/sign/own-login .* for entity "bob"`, "400"),
@@ -183,7 +183,7 @@ func TestHealthyClientsAreComparedWithoutAFinding(t *testing.T) {
 			t.Parallel()
 			g := NewWithT(t)
 			result := rehearseClients(t, from, "bob@example.org", localStandIns(t), "connect_timeout=30")
-			g.Expect(result.Answer).To(Equal(upgrade.Go))
+			g.Expect(result.Report().Answer()).To(Equal(report.Go))
 			g.Expect(result.Coverage.Mounts.NotCompared).To(ConsistOf("transit/", "auth/approle/"))
 			g.Expect(result.Coverage.Roles.NotCompared).To(ConsistOf("ssh/roles/unused", "auth/approle/role/elsewhere"))
 			// Two roles, as the administrator and an entity: creation, renewal and revocation.
@@ -216,7 +216,7 @@ func TestAFailedStandInIsNotAFinding(t *testing.T) {
 	}
 	result := rehearseClients(t, *newVault, "bob@example.org", func(c *raftCopy) { c.standIn = standIn })
 	g := NewWithT(t)
-	g.Expect(result.Answer).To(Equal(upgrade.Go))
+	g.Expect(result.Report().Answer()).To(Equal(report.Go))
 	g.Expect(result.Coverage.Mounts.NotCompared).To(ContainElements("database/", "auth/kubernetes/"))
 	g.Expect(result.Unread).To(ContainElements(HaveField("Why", HaveSuffix("no image")), HaveField("Why", HaveSuffix("evicted"))))
 }

@@ -131,7 +131,7 @@ func TestAFailureIsComparedWithTheCurrentVersion(t *testing.T) {
 	} {
 		r := &Result{From: "1", New: c.new, Back: c.back}
 		r.applyControl()
-		if got := r.answer(); string(got) != c.want {
+		if got := r.Report().Answer(); string(got) != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 		if c.want == "cannot tell" && (!strings.Contains(r.New.Untried, "it is sealed") || r.Back.Untried == "") {
@@ -146,15 +146,15 @@ func TestAnswer(t *testing.T) {
 		"no":          {Back: Trial{Refused: []Hit{{}}}, New: Trial{Untried: "it was dark"}},
 		"cannot tell": {Unread: []Unread{{Part: "policies", Blocks: true}}},
 	} {
-		if got := r.answer(); string(got) != want {
+		if got := r.Report().Answer(); string(got) != want {
 			t.Errorf("%+v: %s, want %s", r, got, want)
 		}
 		// CI gates read the report.
-		if certified := r.Report(report.Target{}).Verdict == report.Certified; certified != (want == "go") {
+		if certified := r.Report().Verdict == report.Certified; certified != (want == "go") {
 			t.Errorf("the answer is %s, and certified is %t", want, certified)
 		}
 	}
-	if got := (&Result{New: Trial{Untried: "a door is open"}}).answer(); got != "cannot tell" {
+	if got := (&Result{New: Trial{Untried: "a door is open"}}).Report().Answer(); got != "cannot tell" {
 		t.Errorf("untried: %s", got)
 	}
 }

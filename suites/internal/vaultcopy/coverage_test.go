@@ -6,7 +6,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // rehearseRoles rehearses the upgrade of a Vault with the given objects, and an entity that may use every role.
@@ -45,7 +45,7 @@ func TestATemplateThatExpandsToAGlobIsProbed(t *testing.T) {
 	if !crosses201(t, result) {
 		return
 	}
-	g.Expect(result.Answer).To(Equal(upgrade.No))
+	g.Expect(result.Report().Answer()).To(Equal(report.No))
 	g.Expect(result.New.Refused).To(ConsistOf(And(
 		HaveField("Where", MatchRegexp(`^PUT /v1/pki/sign/shop .* for entity "shop"`)),
 		HaveField("What", ContainSubstring("not allowed by this role")),
@@ -84,7 +84,7 @@ func TestARoleCountsOnlyIfAProbeUsedItsSettings(t *testing.T) {
 		objects[path] = role.settings
 	}
 	g, result := NewWithT(t), rehearseRoles(t, fields{"team": privateWord}, objects)
-	g.Expect(result.Answer).To(Equal(upgrade.Go))
+	g.Expect(result.Report().Answer()).To(Equal(report.Go))
 	for path, role := range roles {
 		t.Run(path, func(t *testing.T) {
 			g := NewWithT(t)
@@ -93,9 +93,9 @@ func TestARoleCountsOnlyIfAProbeUsedItsSettings(t *testing.T) {
 				return
 			}
 			g.Expect(result.Coverage.Roles.NotCompared).To(ContainElement(path))
-			g.Expect(result.Limits()).To(ContainElement(And(ContainSubstring(path), ContainSubstring(role.reason))))
+			g.Expect(result.limits()).To(ContainElement(And(ContainSubstring(path), ContainSubstring(role.reason))))
 		})
 	}
-	g.Expect(result.Limits()).To(ContainElement(And(ContainSubstring("database/"), ContainSubstring("no role"))))
+	g.Expect(result.limits()).To(ContainElement(And(ContainSubstring("database/"), ContainSubstring("no role"))))
 	g.Expect(result.Coverage.Mounts.Reasons).To(HaveKeyWithValue("auth/userpass/", ContainSubstring("403")))
 }

@@ -5,20 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/migration"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// The profile and the main check in the report and evidence of a drill.
-const DrillProfile, DrillID = "restore drill", "restore-drill"
-
-// DrillRunID names a drill and its start.
-func DrillRunID(started time.Time) string {
-	return DrillID + "-" + started.UTC().Format("20060102t150405")
-}
+// DrillID is the main check of a drill.
+const DrillID = "restore-drill"
 
 // errUnusable means that a copy must not or cannot use a backup, which may still be a good one.
 var errUnusable = errors.New("the backup was not used")
@@ -28,7 +21,7 @@ var errUnusable = errors.New("the backup was not used")
 func Precheck(ctx context.Context, opts Options) *Result {
 	r := newResult("", opts)
 	if r.rejects(opts.Archive.openWith(ctx, &original{unseal: opts.Keys})) {
-		return r.finish()
+		return r
 	}
 	return nil
 }
@@ -64,13 +57,23 @@ func (r *rehearsal) useBackup(ctx context.Context, vault *raftCopy, trial *Trial
 	return nil
 }
 
+func (r *Result) drillChecks() []report.Check {
+	assertion := "a copy on the current version restores " + r.Backup.describe()
+	if r.Back.Open > 0 {
+		assertion += ", and serves requests after " + seconds(r.Back.Open)
+	}
+	c := r.checkOf(r.Back, DrillID, assertion, &restoreFails)
+	c.Area = "restore"
+	return append([]report.Check{c}, r.Backup.ageChecks()...)
+}
+
 // ageChecks returns the check of the backup's age, if it has an age and a limit.
 func (b *Backup) ageChecks() []report.Check {
 	if b.Taken.IsZero() || b.MaxAgeSeconds == 0 {
 		return nil
 	}
 	limit := seconds(b.MaxAgeSeconds)
-	c := upgrade.Proof("backup-age", "the backup is at most "+limit+" old", nil, "")
+	c := report.UpgradeCheck("backup-age", "the backup is at most "+limit+" old", "", "")
 	c.Area = "restore"
 	if b.outdated() {
 		c.Status, c.Reason = report.Failed, fmt.Sprintf("it is %s old, and the limit is %s", seconds(math.Ceil(b.AgeSeconds)), limit)

@@ -21,7 +21,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
 )
 
@@ -40,7 +39,7 @@ func drillOn(t testing.TB, c *raftCopy, o *original, a *Archive) (*Result, error
 	r := &rehearsal{original: o, past: a.past(), result: newResult("", Options{Archive: a, MaxAge: time.Hour})}
 	r.backup = r.past
 	err := r.exercise(t.Context(), c, &r.result.Back, 0, forRollback)
-	return r.result.finish(), err
+	return r.result, err
 }
 
 func TestDrill(t *testing.T) {
@@ -65,11 +64,11 @@ func TestDrill(t *testing.T) {
 			result, err = drillOn(t, c, standIn, received(t, bytes.NewReader(content)))
 			return err
 		})
-		g.Expect(result.Answer).To(Equal(upgrade.Go), "%+v", result)
+		g.Expect(result.Report().Answer()).To(Equal(report.Go), "%+v", result)
 		g.Expect(result.Compared).To(HaveKeyWithValue(string(partVersions), 2))
 		g.Expect(result.Compared).To(HaveKeyWithValue(string(behavior.KV), BeNumerically(">=", 2)))
 		g.Expect(result.Compared).To(HaveKey(string(behavior.PKI)))
-		stored, err := json.Marshal(result.Summary())
+		stored, err := json.Marshal(result.Report())
 		must(t, err)
 		g.Expect(string(stored)).NotTo(Or(ContainSubstring(secret), ContainSubstring(string(key)), ContainSubstring("hvs.")))
 	})
@@ -95,7 +94,7 @@ func TestDrill(t *testing.T) {
 			g := NewWithT(t)
 			result := Precheck(t.Context(), Options{Archive: received(t, bytes.NewReader(c.content)), Keys: c.keys})
 			g.Expect(result).NotTo(BeNil())
-			g.Expect(result.Answer).To(Equal(upgrade.No))
+			g.Expect(result.Report().Answer()).To(Equal(report.No))
 			g.Expect(result.Back.Refused).To(ConsistOf(HaveField("What", ContainSubstring(cause))))
 		})
 	}
@@ -125,28 +124,28 @@ func TestDrill(t *testing.T) {
 		must(t, root.Sys().EnableAuditWithOptions("raw", device))
 		path, _ := saveBackup(t, root)
 		result := Precheck(t.Context(), Options{Archive: openBackup(t, path), Keys: o.unseal})
-		g.Expect(result.Answer).To(Equal(upgrade.Unsure))
+		g.Expect(result.Report().Answer()).To(Equal(report.CannotTell))
 		g.Expect(result.Back.Untried).To(ContainSubstring("raw/ without log_raw"))
 		g.Expect(o.withRoot(t.Context(), verifyToken)).To(MatchError(ContainSubstring("raw/ without log_raw")), "the gate")
 	})
 }
 
 func TestAnOutdatedBackupFailsTheDrill(t *testing.T) {
-	for maxAge, want := range map[time.Duration]upgrade.Answer{0: upgrade.Go, 10 * time.Hour: upgrade.Go, 8 * time.Hour: upgrade.No} {
+	for maxAge, want := range map[time.Duration]report.Answer{0: report.Go, 10 * time.Hour: report.Go, 8 * time.Hour: report.No} {
 		g := NewWithT(t)
 		r := newResult("1.21.4", Options{Archive: &Archive{name: "a.snap", taken: time.Now().Add(-9 * time.Hour)}, MaxAge: maxAge})
-		summary := r.finish().Summary()
-		g.Expect(r.Answer).To(Equal(want))
-		report.Judge(summary, nil)
+		summary := r.Report()
+		g.Expect(summary.Answer()).To(Equal(want))
 		g.Expect(summary.Upgrade.Answer).To(BeEquivalentTo(want))
 		var printed strings.Builder
 		must(t, report.Summary(&printed, summary))
-		g.Expect(strings.Contains(printed.String(), "The backup is outdated")).To(Equal(want == upgrade.No), printed.String())
+		g.Expect(strings.Contains(printed.String(), "The backup is outdated")).To(Equal(want == report.No), printed.String())
 	}
 }
 
 func TestADrillShowsOneCountOfEachKind(t *testing.T) {
 	g, r := NewWithT(t), newResult("1.21.4", Options{Archive: &Archive{name: "a.snap"}})
+	r.noteAutoUnseal(&keyService{host: "kms", port: 443})
 	r.SnapshotBytes, r.Compared = 1000, map[string]int{string(partEngines): 7, string(partLogins): 2, string(partTokens): 7}
 	r.addRequests(&behavior.Result{
 		Compared: map[behavior.Area]int{behavior.KV: 20, behavior.PathForms: 3},
@@ -154,18 +153,17 @@ func TestADrillShowsOneCountOfEachKind(t *testing.T) {
 		Coverage: report.UpgradeCoverage{Mounts: report.ComparedObjects{Compared: 4, NotCompared: []string{"ldap/"}}},
 	}, true, &r.Back)
 	var printed strings.Builder
-	must(t, report.VerboseSummary(&printed, r.finish().Summary()))
+	must(t, report.VerboseSummary(&printed, r.Report()))
 	g.Expect(printed.String()).To(MatchRegexp(`(?s)4 of 5 mounts used.*Contents: 5 mounts, 7 tokens\..*20 kv requests\..*probes a sample`))
-	g.Expect(printed.String()).NotTo(MatchRegexp(`8 tokens|unusual paths|cluster-wide|etwork isolation`))
+	g.Expect(printed.String()).NotTo(MatchRegexp(`8 tokens|unusual paths|cluster-wide|etwork isolation|NetworkPolicy|leader change`))
 }
 
 func TestADrillWithoutARootTokenIsInconclusive(t *testing.T) {
-	for allowed, want := range map[bool]upgrade.Answer{false: upgrade.Unsure, true: upgrade.Go} {
-		r := newResult("1.21.4", Options{Archive: &Archive{}, AllowLimited: allowed})
+	for accepted, want := range map[string]report.Answer{DrillID: report.CannotTell, report.RehearseKeysID: report.Go} {
+		r := newResult("1.21.4", Options{Archive: &Archive{}, Accepted: []report.Acceptance{{Check: accepted, Until: "2999-01-01"}}})
 		r.OmitRootProbes(io.EOF)
 		g := NewWithT(t)
-		g.Expect(r.finish().Answer).To(Equal(want))
-		g.Expect(r.Report(report.Target{}).Verdict).To(Equal(want.Verdict()))
+		g.Expect(r.Report().Answer()).To(Equal(want))
 	}
 }
 
@@ -203,7 +201,7 @@ func BenchmarkDrill(b *testing.B) {
 				c := launch{count: copyReplicas, edit: asInACopy}.start(b)
 				result, err := drillOn(b, c, &original{unseal: o.unseal}, received(b, file))
 				must(b, err)
-				NewWithT(b).Expect(result.Answer).To(Equal(upgrade.Go))
+				NewWithT(b).Expect(result.Report().Answer()).To(Equal(report.Go))
 			}
 			b.ReportMetric(float64(peak())/(1<<20), "live-MiB")
 		})

@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/standalone"
 )
 
@@ -17,18 +17,18 @@ func TestDisablingMlockHidesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		config, variable, from, to, limits string
 		root                               bool
-		answer                             upgrade.Answer
+		answer                             report.Answer
 		want                               string
 	}{
-		"disabled":               {config: off, from: "1.21.1", to: "2.0.4", limits: limited, answer: upgrade.Go},
-		"disabled by a variable": {config: on, variable: "true", from: "1.21.1", to: "2.0.4", limits: limited, answer: upgrade.Go},
-		"enabled by a variable":  {config: off, variable: "false", from: "1.21.1", to: "2.0.4", limits: limited, answer: upgrade.No, want: "Failed to lock memory"},
-		"no file capability":     {config: on, from: "1.21.1", to: "2.0.4", limits: limited, answer: upgrade.No, want: "Failed to lock memory"},
-		"in a patch release":     {config: on, from: "1.21.1", to: "1.21.7", limits: limited, answer: upgrade.No, want: "Failed to lock memory"},
-		"as root":                {config: on, from: "1.21.1", to: "2.0.4", limits: limited, root: true, answer: upgrade.Unsure, want: "stays root"},
-		"unlimited":              {config: on, from: "1.21.1", to: "2.0.4", limits: unlimited, answer: upgrade.Go, want: "the copies ran with VAULT_DISABLE_MLOCK=true"},
-		"before the change":      {config: on, from: "1.19.0", to: "1.21.4", limits: limited, answer: upgrade.Go, want: "the copies ran with VAULT_DISABLE_MLOCK=true"},
-		"not set":                {from: "1.19.0", to: "1.21.4", limits: unlimited, answer: upgrade.No, want: "unless disable_mlock is set"},
+		"disabled":               {config: off, from: "1.21.1", to: "2.0.4", limits: limited, answer: report.Go},
+		"disabled by a variable": {config: on, variable: "true", from: "1.21.1", to: "2.0.4", limits: limited, answer: report.Go},
+		"enabled by a variable":  {config: off, variable: "false", from: "1.21.1", to: "2.0.4", limits: limited, answer: report.No, want: "Failed to lock memory"},
+		"no file capability":     {config: on, from: "1.21.1", to: "2.0.4", limits: limited, answer: report.No, want: "Failed to lock memory"},
+		"in a patch release":     {config: on, from: "1.21.1", to: "1.21.7", limits: limited, answer: report.No, want: "Failed to lock memory"},
+		"as root":                {config: on, from: "1.21.1", to: "2.0.4", limits: limited, root: true, answer: report.CannotTell, want: "stays root"},
+		"unlimited":              {config: on, from: "1.21.1", to: "2.0.4", limits: unlimited, answer: report.Go, want: "the copies ran with VAULT_DISABLE_MLOCK=true"},
+		"before the change":      {config: on, from: "1.19.0", to: "1.21.4", limits: limited, answer: report.Go, want: "the copies ran with VAULT_DISABLE_MLOCK=true"},
+		"not set":                {from: "1.19.0", to: "1.21.4", limits: unlimited, answer: report.No, want: "unless disable_mlock is set"},
 	} {
 		vault := corev1.Container{
 			Env:             []corev1.EnvVar{{Name: mlockVariable, Value: c.variable}},
@@ -41,8 +41,8 @@ func TestDisablingMlockHidesNothing(t *testing.T) {
 		var r Result
 		r.New.Refused, r.Unread = mlockOf(pod).evaluate(c.from, c.to, c.limits)
 		text := fmt.Sprint(r.New.Refused, r.Unread)
-		if r.answer() != c.answer || !strings.Contains(text, c.want) || c.want == "" && len(r.Unread) > 0 {
-			t.Errorf("%s: got %s with %s, want %s with %q", name, r.answer(), text, c.answer, c.want)
+		if r.Report().Answer() != c.answer || !strings.Contains(text, c.want) || c.want == "" && len(r.Unread) > 0 {
+			t.Errorf("%s: got %s with %s, want %s with %q", name, r.Report().Answer(), text, c.answer, c.want)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // election is the result of one step-down. The zero value ignores the request.
@@ -86,14 +86,14 @@ func TestTheAnswerAfterAStepDown(t *testing.T) {
 	for name, c := range map[string]struct {
 		elections []election
 		latency   time.Duration
-		want      upgrade.Answer
+		want      report.Answer
 	}{
-		"another pod becomes active":   {[]election{other}, 0, upgrade.Go},
-		"the same pod is elected once": {[]election{again, other}, 0, upgrade.Go},
-		"the first request is lost":    {[]election{{}, other}, 0, upgrade.Go},
-		"writes are slow":              {[]election{other}, 3 * time.Second, upgrade.Go},
-		"the same pod always wins":     {[]election{again, again, again, again, again}, 0, upgrade.Unsure},
-		"no pod becomes active":        {[]election{{"b", time.Hour}}, 0, upgrade.No},
+		"another pod becomes active":   {[]election{other}, 0, report.Go},
+		"the same pod is elected once": {[]election{again, other}, 0, report.Go},
+		"the first request is lost":    {[]election{{}, other}, 0, report.Go},
+		"writes are slow":              {[]election{other}, 3 * time.Second, report.Go},
+		"the same pod always wins":     {[]election{again, again, again, again, again}, 0, report.CannotTell},
+		"no pod becomes active":        {[]election{{"b", time.Hour}}, 0, report.No},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -105,10 +105,10 @@ func TestTheAnswerAfterAStepDown(t *testing.T) {
 				} else {
 					must(t, err)
 				}
-				if got := r.result.answer(); got != c.want {
+				if got := r.result.Report().Answer(); got != c.want {
 					t.Errorf("got %s (%v, %v), want %s", got, err, r.result.Unread, c.want)
 				}
-				if got := r.result.Outage; c.want == upgrade.Go && (got < other.takes.Seconds() || got >= again.takes.Seconds()) {
+				if got := r.result.Outage; c.want == report.Go && (got < other.takes.Seconds() || got >= again.takes.Seconds()) {
 					t.Errorf("got an outage of %.1fs, want that of the last election, about %s", got, other.takes)
 				}
 			})

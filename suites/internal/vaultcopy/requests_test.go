@@ -24,7 +24,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
 )
 
@@ -99,7 +98,7 @@ func exerciseBoth(t *testing.T, from string, r *rehearsal, prepare ...func(*raft
 	}
 	r.result.From, r.result.To = r.result.Back.Version, r.result.New.Version
 	var printed strings.Builder
-	must(t, report.Summary(&printed, r.result.finish().Summary()))
+	must(t, report.Summary(&printed, r.result.Report()))
 	t.Log(printed.String())
 	NewWithT(t).Expect(printed.String()).NotTo(Or(ContainSubstring(secretValue), MatchRegexp(`hv[sb]\.`)))
 	return r.result
@@ -159,7 +158,7 @@ func TestAHealthyVaultServesTheSameRequestsAndTheUsersTest(t *testing.T) {
 		return client.Sys().PutPolicyWithContext(ctx, "only-in-the-copy", homePolicy)
 	}})
 
-	g.Expect(result.Answer).To(Equal(upgrade.Go))
+	g.Expect(result.Report().Answer()).To(Equal(report.Go))
 	for _, area := range []behavior.Area{
 		behavior.Capabilities, behavior.Renewals, behavior.Logins, behavior.KV, behavior.Transit, behavior.PKI, behavior.SSH,
 	} {
@@ -172,7 +171,7 @@ func TestAHealthyVaultServesTheSameRequestsAndTheUsersTest(t *testing.T) {
 	// Vault 2.0.3 redirects such paths again.
 	if crosses201(t, result) && version.MustParseGeneric(result.To).LessThan(version.MustParseGeneric("2.0.3")) {
 		g.Expect(result.Changed).To(ContainElement(HaveField("Where", ContainSubstring("GET /v1/sys//mounts"))))
-		g.Expect(result.Report(report.Target{}).Warnings()).To(ContainElements(
+		g.Expect(result.Report().Warnings()).To(ContainElements(
 			HaveField("Cause", "odd-paths"), HaveField("Cause", "large-tokens"),
 		))
 	} else if result.From == result.To {
@@ -202,7 +201,7 @@ func TestTheNewVersionFailsATemplatedPathAndTheUsersTest(t *testing.T) {
 		))
 	}
 	g := NewWithT(t)
-	g.Expect(result.Answer).To(Equal(upgrade.No))
+	g.Expect(result.Report().Answer()).To(Equal(report.No))
 	g.Expect(result.New.Refused).To(ConsistOf(want...))
 	g.Expect(result.Back.Refused).To(BeEmpty())
 }
@@ -216,7 +215,7 @@ func TestWithoutKeysThePolicyLimitsTheRequests(t *testing.T) {
 		return nil
 	}})
 	g := NewWithT(t)
-	g.Expect(result.Answer).To(Equal(upgrade.Unsure))
+	g.Expect(result.Report().Answer()).To(Equal(report.CannotTell))
 	g.Expect(result.Compared).To(HaveKey(string(behavior.Capabilities)))
 	g.Expect(result.Limited).To(BeTrue())
 	g.Expect(result.Coverage.Mounts.NotCompared).To(ContainElements("kv/", "pki/", "auth/userpass/"))

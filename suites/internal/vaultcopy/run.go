@@ -17,7 +17,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
@@ -37,8 +36,6 @@ type Options struct {
 	Keys [][]byte
 	// InSandbox means that the target is an empty Vault in a sandbox, which only supplies the configuration of a drill.
 	InSandbox bool
-	// AllowLimited lets a drill pass without a root token.
-	AllowLimited bool
 	// AllowSealAccess gives the copies of an auto-unsealed Vault the seal's credentials and egress to its key service.
 	AllowSealAccess bool
 	// SealSecret names a Secret in Vault's namespace whose keys override the seal's environment variables.
@@ -51,15 +48,10 @@ type Options struct {
 	// Registry is a mirror of the new image, with an optional path. It defaults to the current image's registry.
 	// The PostgreSQL stand-in comes from there too, or else from Docker Hub.
 	Registry string
-	// Accepted are the user's accepted findings. Only that of upgrade.RehearseKeysID changes the answer.
+	// Accepted are the user's accepted findings. Only that of report.RehearseKeysID changes the answer.
 	Accepted []report.Acceptance
 	// Timeout ends the rehearsal. Its resources are then deleted, even if this process was killed.
 	Timeout time.Duration
-	// Kubeconfig and Context select the cluster in the runbook. An empty Context means the current one.
-	Kubeconfig, Context string
-	// PermissionsVerified means that the caller has run VerifyPermissions. Without an admin token, repeating it would
-	// generate another root token in the Vault.
-	PermissionsVerified bool
 	// Test, if set, is the user's own test of the copy on the new version. An error is a finding. See Command.
 	Test func(ctx context.Context, copied Copy) error
 	// Tamper, if set, is called with an admin client of each copy before the comparison. Tests use it to damage the copy.
@@ -90,8 +82,9 @@ const (
 	forUserTest purpose = "test"
 )
 
-// Run tests a rollback to the current version on one copy of a Vault, and an upgrade on another. It takes a
-// snapshot of the Vault but does not change it. It returns ErrCluster if the cluster fails.
+// Run tests a rollback to the current version on one copy of a Vault, and an upgrade on another. Without a version, it
+// only restores a backup. It does not change the Vault, and returns ErrCluster if the cluster fails. Unless there is a
+// backup, call [VerifyPermissions] first.
 func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, err error) {
 	if opts.Snapshot != "" {
 		opts.Archive, err = OpenArchive(ctx, opts.Snapshot)
@@ -102,9 +95,6 @@ func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, e
 	}
 	if opts.To == "" && opts.Archive == nil {
 		return nil, errors.New("a rehearsal requires a version to upgrade to, or a snapshot file for a restore drill")
-	}
-	if opts.To == "" && opts.Test != nil {
-		return nil, errors.New("your own test runs against the new version, so it requires a version to upgrade to")
 	}
 	template, err := t.Template(ctx)
 	if err != nil {
@@ -130,10 +120,6 @@ func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, e
 	}
 	r := &rehearsal{original: o, tamper: opts.Tamper, test: opts.Test}
 	r.result = newResult(o.version, opts)
-	denied, err := r.resultIfDenied(ctx, opts, present, image)
-	if denied != nil || err != nil {
-		return denied, err
-	}
 	defer r.closeSnapshot()
 	if a := opts.Archive; a != nil {
 		if r.result.rejects(a.openWith(ctx, o)) {
@@ -141,7 +127,7 @@ func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, e
 			if !r.result.Drill {
 				r.result.New = Trial{Image: image, Untried: snapshotUnverified}
 			}
-			return r.result.finish(), nil
+			return r.result, nil
 		}
 		r.backup = a.past()
 		if opts.InSandbox {
@@ -187,19 +173,16 @@ func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, e
 	}
 	r.result.To = r.result.New.Version
 	for _, address := range slices.Sorted(maps.Keys(p.unprobed)) {
+		if r.result.Drill { // it says nothing about the backup
+			slog.Warn("the isolation of the copy from an address was not verified", "address", address, "why", p.unprobed[address])
+			continue
+		}
 		r.result.Unread = append(r.result.Unread, Unread{Part: "isolation from " + address, Why: p.unprobed[address]})
 	}
-	if r.result.Drill {
-		return r.result.finish(), nil
+	if !r.result.Drill {
+		r.tryUserTest(ctx, image) // last, because it may use up the timeout
 	}
-	back, err := runbook.Of(ctx, t, present, opts.Kubeconfig)
-	if err != nil {
-		return nil, err
-	}
-	back.Context = opts.Context
-	r.result.Runbook = append([]runbook.Step{back.Before()}, back.Back()...)
-	r.tryUserTest(ctx, image) // last, because it may use up the timeout
-	return r.result.finish(), nil
+	return r.result, nil
 }
 
 // images returns the running image and the target image. The template may already have the target, after an
@@ -435,11 +418,10 @@ func (r *rehearsal) takeSnapshot(ctx context.Context) (err error) {
 		return nil
 	}
 	slog.Info("taking a snapshot of the running Vault")
-	begin := time.Now()
 	if r.past, err = r.original.takeSnapshot(ctx, time.Until(r.until)); err != nil {
 		return err
 	}
-	r.result.SnapshotBytes, r.result.SnapshotSeconds = r.past.snapshot.Size(), time.Since(begin).Seconds()
+	r.result.SnapshotBytes = r.past.snapshot.Size()
 	r.result.count(r.past.has)
 	return nil
 }

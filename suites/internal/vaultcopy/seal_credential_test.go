@@ -11,19 +11,18 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/egress"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/cloudlogin"
 )
 
 // expectOutput checks the answer for a trial of the new version, and its text and JSON output.
-func expectOutput(t *testing.T, trial Trial, answer upgrade.Answer, want, secret string) {
+func expectOutput(t *testing.T, trial Trial, answer report.Answer, want, secret string) {
 	t.Helper()
-	result := (&Result{New: trial}).finish()
+	result := &Result{New: trial}
 	var output strings.Builder
-	must(t, report.VerboseSummary(&output, result.Summary()))
+	must(t, report.VerboseSummary(&output, result.Report()))
 	output.WriteString(canonical(result))
-	if result.Answer != answer {
-		t.Errorf("got the answer %s, want %s: %+v", result.Answer, answer, trial)
+	if result.Report().Answer() != answer {
+		t.Errorf("got the answer %s, want %s: %+v", result.Report().Answer(), answer, trial)
 	}
 	if !strings.Contains(output.String(), want) {
 		t.Errorf("the output lacks %q:\n%s", want, &output)
@@ -41,17 +40,17 @@ func TestAnExpiredCredentialIsInconclusive(t *testing.T) {
 		lifetime time.Duration
 		outage   period // of the token server
 		failure  string // of the copy, which runs for ten minutes
-		answer   upgrade.Answer
+		answer   report.Answer
 		want     string
 	}{
-		"renewed in time":      {googleSeal, short, period{time.Minute, 2 * time.Minute}, "", upgrade.Go, "GO"},
-		"renewed too late":     {googleSeal, short, period{time.Minute, 7 * time.Minute}, "sealed", upgrade.Unsure, "renewal failed: unavailable"},
-		"never renewed":        {googleSeal, short, period{time.Minute, time.Hour}, "", upgrade.Unsure, "credential expired at"},
-		"a failed first login": {googleSeal, short, period{0, time.Second}, "", upgrade.Go, "GO"},
-		"no login":             {googleSeal, short, period{0, time.Hour}, "", upgrade.Unsure, "through Vault's pod: unavailable"},
-		"expired when issued":  {awsSeal, -short, period{}, "", upgrade.Unsure, "this machine's clock"},
-		"an expired session":   {awsSeal, short, period{}, token, upgrade.Unsure, "while the copy was running"},
-		"a failure of Vault":   {awsSeal, time.Hour, period{}, "… " + token[9:] + " panic", upgrade.No, "(credential redacted) panic"},
+		"renewed in time":      {googleSeal, short, period{time.Minute, 2 * time.Minute}, "", report.Go, "GO"},
+		"renewed too late":     {googleSeal, short, period{time.Minute, 7 * time.Minute}, "sealed", report.CannotTell, "renewal failed: unavailable"},
+		"never renewed":        {googleSeal, short, period{time.Minute, time.Hour}, "", report.CannotTell, "credential expired at"},
+		"a failed first login": {googleSeal, short, period{0, time.Second}, "", report.Go, "GO"},
+		"no login":             {googleSeal, short, period{0, time.Hour}, "", report.CannotTell, "through Vault's pod: unavailable"},
+		"expired when issued":  {awsSeal, -short, period{}, "", report.CannotTell, "this machine's clock"},
+		"an expired session":   {awsSeal, short, period{}, token, report.CannotTell, "while the copy was running"},
+		"a failure of Vault":   {awsSeal, time.Hour, period{}, "… " + token[9:] + " panic", report.No, "(credential redacted) panic"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testnet"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/cloudlogin"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/cloudlogin/cloudlogintest"
 )
@@ -63,7 +63,7 @@ func copyUsesWorkloadIdentity(t *testing.T) {
 	env := cloud.startProxy(t, o.seal, s.hosts)
 	copied := launch{binary: *newVault, seal: s, env: env}
 
-	expectOutput(t, tryToStart(t, o.seal, launch{binary: old, seal: s, env: env}), upgrade.Go, "GO", anyJWT)
+	expectOutput(t, tryToStart(t, o.seal, launch{binary: old, seal: s, env: env}), report.Go, "GO", anyJWT)
 	trial := runWithCredential(t, o.seal, func() error {
 		c := restoreAndCompare(t, o, copied)
 		for _, host := range []string{otherAPI, googleTokenHost} {
@@ -74,7 +74,7 @@ func copyUsesWorkloadIdentity(t *testing.T) {
 		}
 		return nil
 	})
-	expectOutput(t, trial, upgrade.Go, "GO", anyJWT)
+	expectOutput(t, trial, report.Go, "GO", anyJWT)
 	if got := cloud.takeReached(); !slices.Equal(got, []string{googleKeyHost}) {
 		t.Errorf("the copies reached %q, want only the key service", got)
 	}
@@ -83,7 +83,7 @@ func copyUsesWorkloadIdentity(t *testing.T) {
 	s.login = func(context.Context) (cloudlogin.Credential, error) {
 		return cloudlogin.Credential{Token: expired, Expiration: time.Now().Add(time.Hour)}, nil
 	}
-	expectOutput(t, tryToStart(t, o.seal, copied), upgrade.Unsure, "the token expired at", anyJWT)
+	expectOutput(t, tryToStart(t, o.seal, copied), report.CannotTell, "the token expired at", anyJWT)
 }
 
 func TestACopyUsesAnAWSRole(t *testing.T) {
@@ -108,10 +108,10 @@ func copyUsesAnAWSRole(t *testing.T) {
 		restoreAndCompare(t, o, copied)
 		return nil
 	})
-	expectOutput(t, trial, upgrade.Go, "GO", cloudlogintest.SessionToken)
+	expectOutput(t, trial, report.Go, "GO", cloudlogintest.SessionToken)
 
 	aws.Expired.Store(true)
-	expectOutput(t, tryToStart(t, o.seal, copied), upgrade.Unsure, "(credential redacted) is expired", cloudlogintest.SessionToken)
+	expectOutput(t, tryToStart(t, o.seal, copied), report.CannotTell, "(credential redacted) is expired", cloudlogintest.SessionToken)
 }
 
 func TestACopyHasNeitherTheIdentityNorTheCredentialInItsManifest(t *testing.T) {

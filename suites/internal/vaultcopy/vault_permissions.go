@@ -45,30 +45,10 @@ var (
 // VerifyPermissions returns an error that names every permission in Vault that a rehearsal with these options lacks.
 // It takes a few requests. The error for a missing permission is target.ErrNoPrivilege.
 func VerifyPermissions(ctx context.Context, t *target.Target, opts Options) error {
-	if !opts.needsVerification() {
+	if opts.Snapshot != "" { // the rehearsal of a backup uses a token only in its copies
 		return nil
 	}
 	return t.WithRoot(ctx, verifyToken)
-}
-
-// needsVerification is false for the rehearsal of a backup, which uses a token only in its copies.
-func (o Options) needsVerification() bool {
-	return o.Snapshot == "" && o.Archive == nil && !o.PermissionsVerified
-}
-
-// resultIfDenied returns the final result if a permission in Vault is missing, and otherwise nil. A missing permission
-// is not an error, because pipelines read it from the JSON and JUnit output.
-func (r *rehearsal) resultIfDenied(ctx context.Context, opts Options, present, next string) (*Result, error) {
-	if !opts.needsVerification() {
-		return nil, nil
-	}
-	err := r.original.withRoot(ctx, verifyToken)
-	if !errors.Is(err, target.ErrNoPrivilege) {
-		return nil, err
-	}
-	r.result.Back = Trial{Image: present, Untried: err.Error()}
-	r.result.New = Trial{Image: next, Untried: "skipped because the token lacks permissions"}
-	return r.result.finish(), nil
 }
 
 // verifyToken tests a temporary token, as the rehearsal uses one. It lacks the policies of admin's entity and groups.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // partRootProbes is the Unread.Part of a rehearsal without a root token.
@@ -16,11 +15,11 @@ const LimitedNotice = "The comparison is limited to what your token may do. With
 	"cover reading secrets, decryption, certificates, database credentials, logins and renewals"
 
 // Accept keeps the acceptances of a rehearsal without a root token that had not expired when it started. The gate
-// applies the others itself, to findings that have a cause only in its report.
+// applies the others itself, and a drill has no other finding that can be accepted.
 func (r *Result) Accept(all []report.Acceptance) {
 	atStart := report.Report{Ended: r.started}
 	r.accepted = slices.DeleteFunc(slices.Clone(all), func(a report.Acceptance) bool {
-		return a.Check != upgrade.RehearseKeysID || a.Unreviewed || atStart.Expired(a)
+		return a.Check != report.RehearseKeysID || a.Unreviewed || atStart.Expired(a)
 	})
 }
 
@@ -29,7 +28,7 @@ func (r *Result) Accept(all []report.Acceptance) {
 func (r *Result) OmitRootProbes(cause error) {
 	r.Limited = true
 	r.Unread = append(r.Unread, Unread{
-		Part: partRootProbes, Why: "the copies have no root token: " + errortext.Why(cause), Blocks: len(r.accepted) == 0 && !r.allowLimited,
+		Part: partRootProbes, Why: "the copies have no root token: " + errortext.Why(cause), Blocks: len(r.accepted) == 0,
 	})
 }
 
@@ -38,10 +37,10 @@ func (r *Result) OmitRootProbes(cause error) {
 func rootProbesCheck(omitted Unread) report.Check {
 	const assertion = "the copies have a root token, which most probes require"
 	if omitted.Blocks {
-		return upgrade.Proof(upgrade.RehearseKeysID, assertion, nil,
-			omitted.Why+". To proceed without it, add the check "+upgrade.RehearseKeysID+" to the accepted findings (--accepted)")
+		return report.UpgradeCheck(report.RehearseKeysID, assertion, "",
+			omitted.Why+". To proceed without it, add the check "+report.RehearseKeysID+" to the accepted findings (--accepted)")
 	}
-	c := upgrade.Proof(upgrade.RehearseKeysID, assertion, []Hit{{Where: omitted.Part, What: omitted.Why}}, "")
+	c := report.UpgradeCheck(report.RehearseKeysID, assertion, omitted.Part+": "+omitted.Why, "")
 	c.Advice = &report.Advice{Problem: "most probes were omitted", Fix: "supply the recovery keys"}
 	return c
 }

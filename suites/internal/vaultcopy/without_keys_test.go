@@ -8,22 +8,20 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 func TestARehearsalWithoutKeysIsInconclusiveUnlessAccepted(t *testing.T) {
 	for name, c := range map[string]struct {
 		check, until string
-		want         upgrade.Answer
+		want         report.Answer
 	}{
-		"accepted":        {upgrade.RehearseKeysID, "2999-01-01", upgrade.Go},
-		"expired":         {upgrade.RehearseKeysID, "2020-01-01", upgrade.Unsure},
-		"another finding": {upgrade.RehearseNewID, "2999-01-01", upgrade.Unsure},
+		"accepted":        {report.RehearseKeysID, "2999-01-01", report.Go},
+		"expired":         {report.RehearseKeysID, "2020-01-01", report.CannotTell},
+		"another finding": {report.RehearseNewID, "2999-01-01", report.CannotTell},
 	} {
 		g, r := NewWithT(t), &Result{started: time.Now()}
 		r.Accept([]report.Acceptance{{Check: c.check, Until: c.until}})
 		r.OmitRootProbes(errors.New("no keys"))
-		g.Expect(r.finish().Answer).To(Equal(c.want), name)
-		g.Expect(r.Report(report.Target{}).Verdict).To(Equal(c.want.Verdict()), name)
+		g.Expect(r.Report().Answer()).To(Equal(c.want), name)
 	}
 }

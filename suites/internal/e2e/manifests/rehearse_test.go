@@ -11,7 +11,6 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	rehearsal "github.com/vaultproof/vaultproof/suites/internal/upgrade/manifests"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
@@ -21,7 +20,7 @@ const rehearsalNamespace = "manifests-rehearse"
 func TestRehearseHarmlessChange(t *testing.T) {
 	const replicas = 3
 	result := rehearse(t, values{Replicas: replicas}, values{Replicas: replicas, LogLevel: "warn"})
-	if result.Answer != upgrade.Go || len(result.Steps) != replicas || result.Clients.Acknowledged == 0 {
+	if result.Answer != report.Go || len(result.Steps) != replicas || result.Clients.Acknowledged == 0 {
 		t.Fatalf("got %s after %d steps: %v", result.Answer, len(result.Steps), result.Reasons)
 	}
 	if last := result.Steps[replicas-1].What; !strings.Contains(last, "active pod") {
@@ -35,7 +34,7 @@ func TestRehearseCommandFindsABrokenStart(t *testing.T) {
 	var result rollout.Result
 	harness.Must(t, json.Unmarshal([]byte(command.Stdout()), &result))
 	code := command.ExitCode()
-	if code != 1 || result.Answer != upgrade.No || !strings.Contains(strings.Join(result.Reasons, " "), "unknown log level") {
+	if code != 1 || result.Answer != report.No || !strings.Contains(strings.Join(result.Reasons, " "), "unknown log level") {
 		t.Errorf("got %s with exit code %d: %v", result.Answer, code, result.Reasons)
 	}
 	requireRemoved(t, rehearsalNamespace)
@@ -43,7 +42,7 @@ func TestRehearseCommandFindsABrokenStart(t *testing.T) {
 
 func TestRehearseCannotTellIfTheBaseIsBroken(t *testing.T) {
 	result := rehearse(t, values{LogLevel: "loud"}, values{})
-	if result.Answer != upgrade.Unsure || !strings.Contains(result.Reasons[0], "unknown log level") {
+	if result.Answer != report.CannotTell || !strings.Contains(result.Reasons[0], "unknown log level") {
 		t.Errorf("got %s: %v", result.Answer, result.Reasons)
 	}
 }

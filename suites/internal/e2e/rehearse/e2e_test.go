@@ -21,7 +21,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
 )
@@ -124,7 +123,7 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 		}
 		return err
 	}))
-	if result.Answer != upgrade.Go || result.Outage <= 0 || result.Back.Open <= 0 {
+	if result.Answer != report.Go || result.Outage <= 0 || result.Back.Open <= 0 {
 		t.Errorf("%+v, want go, with the outage and rollback times", result)
 	}
 	harness.Must(t, report.Summary(t.Output(), result.Summary()))
@@ -151,7 +150,7 @@ func TestEgressPolicyIsDetected(t *testing.T) {
 	}()
 	result := rehearsed(t, vault, vaultcopy.Options{})
 	harness.Must(t, <-opened)
-	if result.Answer != upgrade.Unsure || result.SnapshotBytes != 0 || !strings.Contains(result.New.Untried, "NetworkPolicies") {
+	if result.Answer != report.CannotTell || result.SnapshotBytes != 0 || !strings.Contains(result.New.Untried, "NetworkPolicies") {
 		t.Errorf("another policy allows egress, and the answer is %s, with a snapshot of %d bytes: %s", result.Answer, result.SnapshotBytes, result.New.Untried)
 	}
 }

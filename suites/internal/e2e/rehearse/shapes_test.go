@@ -18,7 +18,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
@@ -62,7 +61,7 @@ func requireGo(t *testing.T, vault *target.Target, opts vaultcopy.Options) *vaul
 	result, err := vaultcopy.Run(t.Context(), vault, opts)
 	harness.Must(t, err)
 	t.Logf("the rehearsal took %s", time.Since(began).Round(time.Second))
-	if result.Answer != upgrade.Go {
+	if result.Answer != report.Go {
 		harness.Must(t, report.Summary(t.Output(), result.Summary()))
 		t.Fatalf("got %s, want go", result.Answer)
 	}

@@ -20,10 +20,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
@@ -54,7 +54,7 @@ func TestTransitSeal(t *testing.T) {
 		}
 		result, err := vaultcopy.Run(t.Context(), limited, opts)
 		harness.Must(t, err)
-		g.Expect(result.Answer).To(Equal(upgrade.No))
+		g.Expect(result.Answer).To(Equal(report.No))
 		g.Expect(result.New.Refused).To(ConsistOf(HaveField("Where", ContainSubstring(`"app"`))))
 		g.Expect(result.Back.Refused).To(BeEmpty())
 		g.Expect(result.Back.Untried).To(BeEmpty())

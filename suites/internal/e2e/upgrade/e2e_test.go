@@ -159,12 +159,12 @@ func (v installed) cannotStart(t *testing.T) {
 	_, active := v.waitHealthy(t)
 	// The nodes have this image, and it contains no Vault.
 	options := rollout.Options{Check: upgrade.Options{To: images.BusyboxRef}, PodTimeout: 40 * time.Second}
-	if r := v.goTo(t, options); r.Answer != upgrade.No || len(r.Steps) > 0 {
+	if r := v.goTo(t, options); r.Answer != report.No || len(r.Steps) > 0 {
 		t.Fatalf("the answer is %s after %v, want it refused beforehand", r.Answer, r.Steps)
 	}
 	options.Force = true
 	r := v.goTo(t, options)
-	if r.Answer != upgrade.No || len(r.Steps) != 1 || len(r.Overridden) == 0 || len(r.Clients.Outages) > 0 || len(r.Clients.Lost) > 0 {
+	if r.Answer != report.No || len(r.Steps) != 1 || len(r.Overridden) == 0 || len(r.Clients.Outages) > 0 || len(r.Clients.Lost) > 0 {
 		t.Errorf("%s after %v, overriding %v: want a stop at the first standby, without an outage", r.Answer, r.Steps, r.Overridden)
 	}
 	shell(t, r.Next...)
@@ -178,7 +178,7 @@ func (v installed) cannotStart(t *testing.T) {
 func (v installed) upgradeAndRollBack(t *testing.T) {
 	v.write(t, "before")
 	r := v.goTo(t, rollout.Options{Check: upgrade.Options{To: images.PortableVault}, PodTimeout: 3 * time.Minute, Fault: true, Seed: *seed})
-	if r.Answer != upgrade.Go {
+	if r.Answer != report.Go {
 		t.Errorf("the answer is %s: %v", r.Answer, r.Reasons)
 	}
 	if versions, _ := v.waitHealthy(t); !slices.Equal(versions, all(images.PortableVault)) {
@@ -221,7 +221,7 @@ func (v installed) watchWrongOrder(t *testing.T) {
 	harness.Must(t, err)
 	<-owner
 	show(t, r)
-	if r.Answer != upgrade.No || !strings.Contains(r.Reasons[0], "upgrade the standbys first") {
+	if r.Answer != report.No || !strings.Contains(r.Reasons[0], "upgrade the standbys first") {
 		t.Errorf("%s because of %v, want the order found", r.Answer, r.Reasons)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
@@ -44,14 +45,14 @@ func TestGitOpsWithOnePod(t *testing.T) {
 	planned, err := rollout.Run(t.Context(), v.found, dryRun)
 	harness.Must(t, err)
 	show(t, planned)
-	if _, still := v.waitHealthy(t); planned.Answer != upgrade.Go || len(planned.DryRun.Pods) != 1 || planned.Clients != nil || still != pod {
+	if _, still := v.waitHealthy(t); planned.Answer != report.Go || len(planned.DryRun.Pods) != 1 || planned.Clients != nil || still != pod {
 		t.Fatalf("dry run: got %s (%v) and plan %+v, want GO, one planned pod, no load and no replaced pod", planned.Answer, planned.Reasons, planned.DryRun)
 	}
 
 	r, err := rollout.Run(t.Context(), v.found, options)
 	harness.Must(t, err)
 	show(t, r)
-	if versions, _ := v.waitHealthy(t); r.Answer != upgrade.Go || !slices.Equal(versions, []string{images.PortableVault}) {
+	if versions, _ := v.waitHealthy(t); r.Answer != report.Go || !slices.Equal(versions, []string{images.PortableVault}) {
 		t.Errorf("got %s (%v) with versions %v, want GO", r.Answer, r.Reasons, versions)
 	}
 	after, err := sets.Get(t.Context(), "vault", metav1.GetOptions{})

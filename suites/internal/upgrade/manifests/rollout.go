@@ -14,7 +14,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
@@ -32,10 +31,10 @@ type Rollout struct {
 func (r Rollout) Run(ctx context.Context) (result *rollout.Result, about report.Target) {
 	result = rollout.NewRehearsal()
 	for _, hidden := range r.Upgrade.Unrehearsed {
-		result.Object(upgrade.Unsure, hidden)
+		result.Object(report.CannotTell, hidden)
 	}
 	if err := r.run(ctx, result, &about); err != nil {
-		result.Object(upgrade.Unsure, errortext.Why(err))
+		result.Object(report.CannotTell, errortext.Why(err))
 	}
 	result.Substitutions = r.Upgrade.Substitutions()
 	return result, about
@@ -77,7 +76,7 @@ func (r Rollout) run(ctx context.Context, result *rollout.Result, about *report.
 	r.Logf("verifying the test data")
 	err = vault.WithRoot(ctx, stored.verify)
 	if response := (*api.ResponseError)(nil); errors.Is(err, errDataChanged) || errors.As(err, &response) && response.StatusCode < 500 {
-		result.Object(upgrade.No, "data that was stored with the old manifests is not usable with the new ones: "+errortext.Why(err))
+		result.Object(report.No, "data that was stored with the old manifests is not usable with the new ones: "+errortext.Why(err))
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("verifying the test data: %w", err)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // clientWatch is a [clients.Watch].
@@ -21,7 +21,7 @@ type clientWatch interface {
 func (r *Result) watchClients(ctx context.Context, v *measure.Vault, load *measure.Load, testLogins bool, logf func(string, ...any)) (verify func()) {
 	watch, err := clients.NewWatch(ctx, v.Target, load.Faults(), testLogins)
 	if err != nil {
-		r.Object(upgrade.Unsure,
+		r.Object(report.CannotTell,
 			"not all clients are verified after the upgrade, because the search for them failed: "+errortext.Why(err))
 	}
 	if watch == nil {
@@ -43,11 +43,11 @@ func (r *Result) watchClients(ctx context.Context, v *measure.Vault, load *measu
 // judgeWatch fails the upgrade if clients stopped working, and makes it inconclusive if they could not be tested.
 func (r *Result) judgeWatch(ctx context.Context, watch clientWatch) {
 	if err := watch.After(ctx, true); errors.Is(err, clients.ErrUnverified) {
-		r.Object(upgrade.Unsure, err.Error())
+		r.Object(report.CannotTell, err.Error())
 	} else if err != nil {
-		r.Object(upgrade.No, err.Error())
+		r.Object(report.No, err.Error())
 	} else if ctx.Err() != nil {
-		r.Object(upgrade.Unsure, "the command was interrupted before it had verified the clients")
+		r.Object(report.CannotTell, "the command was interrupted before it had verified the clients")
 	}
 	r.Notes = append(r.Notes, watch.Warnings()...)
 }

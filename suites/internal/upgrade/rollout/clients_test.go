@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 type finishedWatch struct{ err error }
@@ -22,15 +22,15 @@ func TestAnUpgradeFailsIfClientsStop(t *testing.T) {
 	for _, c := range []struct {
 		ctx  context.Context
 		err  error
-		want upgrade.Answer
+		want report.Answer
 	}{
-		{t.Context(), nil, upgrade.Go},
-		{t.Context(), errors.New("logins stopped"), upgrade.No},
-		{interrupted, errors.New("logins stopped"), upgrade.No},
-		{interrupted, nil, upgrade.Unsure},
-		{t.Context(), fmt.Errorf("%w: logins", clients.ErrUnverified), upgrade.Unsure},
+		{t.Context(), nil, report.Go},
+		{t.Context(), errors.New("logins stopped"), report.No},
+		{interrupted, errors.New("logins stopped"), report.No},
+		{interrupted, nil, report.CannotTell},
+		{t.Context(), fmt.Errorf("%w: logins", clients.ErrUnverified), report.CannotTell},
 	} {
-		r := &Result{Answer: upgrade.Go}
+		r := &Result{Answer: report.Go}
 		r.judgeWatch(c.ctx, finishedWatch{c.err})
 		if r.Answer != c.want || !slices.Equal(r.Notes, []string{"one probe was not run"}) {
 			t.Errorf("got %s with the reasons %q and the notes %q, want %s", r.Answer, r.Reasons, r.Notes, c.want)

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 func TestDryRunWritesNothing(t *testing.T) {
@@ -27,7 +27,7 @@ func TestDryRunWritesNothing(t *testing.T) {
 			found, client := cluster(statefulSet(oldImage, rolling))
 			pods, replacer, _ := three(1)
 			s := &set{t: found, image: oldImage, next: newImage}
-			r := &Result{From: "1.21.1", To: "2.0.1", Image: newImage, Answer: upgrade.Go, DryRun: &Plan{
+			r := &Result{From: "1.21.1", To: "2.0.1", Image: newImage, Answer: report.Go, DryRun: &Plan{
 				Context: "staging", Server: "https://cluster.example", Namespace: "keeper", StatefulSet: "safe",
 			}}
 			u := &running{

@@ -10,10 +10,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
@@ -47,13 +47,13 @@ func (u *running) offerRollback(last ...runbook.Step) {
 // judgeEnd runs the checks that require a completed upgrade, in which all pods serve and vote.
 func (r *Result) judgeEnd(ctx context.Context, l *live) {
 	if l.votersUnknown != nil {
-		r.Object(upgrade.Unsure, "cannot determine whether all pods are Raft voters: "+errortext.Why(l.votersUnknown))
+		r.Object(report.CannotTell, "cannot determine whether all pods are Raft voters: "+errortext.Why(l.votersUnknown))
 	}
 	switch has, err := l.history(ctx, r.To); {
 	case err != nil:
 		r.Notes = append(r.Notes, "cannot read Vault's version history: "+errortext.Why(err))
 	case !has:
-		r.Object(upgrade.No, "Vault's version history (sys/version-history) does not include "+r.To)
+		r.Object(report.No, "Vault's version history (sys/version-history) does not include "+r.To)
 	}
 }
 
@@ -61,7 +61,7 @@ func (r *Result) judgeEnd(ctx context.Context, l *live) {
 func (r *Result) judgeTemplate(ctx context.Context, t *target.Target, upgraded string) {
 	template, err := t.Template(ctx)
 	if err != nil {
-		r.Object(upgrade.Unsure, "cannot determine which image a restarted pod gets: "+errortext.Why(err))
+		r.Object(report.CannotTell, "cannot determine which image a restarted pod gets: "+errortext.Why(err))
 		return
 	}
 	image := t.ImageIn(template.Spec)
@@ -69,7 +69,7 @@ func (r *Result) judgeTemplate(ctx context.Context, t *target.Target, upgraded s
 	if image == upgraded || tagged != "" && vaultversion.IsVersion(r.To) && !vaultversion.IsOlder(tagged, r.To) {
 		return
 	}
-	r.Object(upgrade.No, fmt.Sprintf("the pods run %s, but StatefulSet %s has image %s, so a restarted pod "+
+	r.Object(report.No, fmt.Sprintf("the pods run %s, but StatefulSet %s has image %s, so a restarted pod "+
 		"would run that image on the new version's data: set %s in the tool that deploys Vault now",
 		upgraded, t.StatefulSet, image, upgraded))
 }
@@ -92,7 +92,7 @@ func (r *Result) judgeCluster(ctx context.Context, v *measure.Vault) error {
 	if err == nil {
 		return nil
 	}
-	r.Object(upgrade.Unsure, errortext.Why(err))
+	r.Object(report.CannotTell, errortext.Why(err))
 	return fmt.Errorf("%w: %w", ErrCluster, err)
 }
 
@@ -101,11 +101,11 @@ func isSecondFailure(stop error) bool {
 	return errors.Is(stop, fault.ErrPodLost) || errors.Is(stop, fault.ErrOtherPodFailed)
 }
 
-func answerAfterStop(stop error) upgrade.Answer {
+func answerAfterStop(stop error) report.Answer {
 	if errors.Is(stop, fault.ErrOtherPodFailed) {
-		return upgrade.No
+		return report.No
 	}
-	return upgrade.Unsure
+	return report.CannotTell
 }
 
 // judgeStop records the stop condition that was met, if any. If the last pod was already being replaced, the upgrade
@@ -118,19 +118,19 @@ func (r *Result) judgeStop(stop error, complete bool) {
 }
 
 // blame returns the answer for an outage or a wrong order, which a second failure can cause too.
-func (r *Result) blame() upgrade.Answer {
+func (r *Result) blame() report.Answer {
 	if r.podLost {
-		return upgrade.Unsure
+		return report.CannotTell
 	}
-	return upgrade.No
+	return report.No
 }
 
 // halt leaves the pods as they are and adds recovery instructions. If the new version has not been active, pods that
 // restart from now on get the old version.
 func (u *running) halt(ctx context.Context, why error) {
-	r, answer := u.result, upgrade.No
+	r, answer := u.result, report.No
 	if errors.Is(why, context.Canceled) || errors.Is(why, context.DeadlineExceeded) {
-		answer = upgrade.Unsure
+		answer = report.CannotTell
 	}
 	if errors.Is(why, fault.ErrStopped) || errors.Is(why, errNotReplaced) || errors.Is(why, errMayNotReturn) {
 		answer = answerAfterStop(why)

@@ -11,9 +11,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
@@ -35,7 +35,7 @@ var (
 
 // NewRehearsal returns the result of a rehearsal that has found no objection yet.
 func NewRehearsal() *Result {
-	return &Result{step: rehearseStep, started: time.Now(), From: "the old manifests", To: "the new manifests", Answer: upgrade.Go}
+	return &Result{step: rehearseStep, started: time.Now(), From: "the old manifests", To: "the new manifests", Answer: report.Go}
 }
 
 // Replace calls apply under load and then replaces every pod, the active one last. It is for a Vault in a sandbox, so it
@@ -62,7 +62,7 @@ func Replace(ctx context.Context, v *measure.Vault, r *Result, apply func(contex
 	}
 	logf("applying the new manifests")
 	if err := apply(ctx); errors.Is(err, ErrRejected) {
-		r.Object(upgrade.No, errortext.Why(err))
+		r.Object(report.No, errortext.Why(err))
 		return false, nil
 	} else if err != nil {
 		return false, err
@@ -92,7 +92,7 @@ func Replace(ctx context.Context, v *measure.Vault, r *Result, apply func(contex
 func (r *Result) judgeVersions(from, to string) {
 	r.From, r.To = from, to
 	if vaultversion.IsOlder(to, from) {
-		r.Object(upgrade.No, fmt.Sprintf("%s is older than %s, and Vault does not support downgrades: "+
+		r.Object(report.No, fmt.Sprintf("%s is older than %s, and Vault does not support downgrades: "+
 			"to roll back, restore a snapshot taken before the upgrade", to, from))
 	}
 }
@@ -135,10 +135,10 @@ func (b *byAge) rolledOut(ctx context.Context) error {
 }
 
 // diagnose decides whether the new manifests or the sandbox stopped the rollout.
-func (b *byAge) diagnose(ctx context.Context, stop error) (upgrade.Answer, string) {
+func (b *byAge) diagnose(ctx context.Context, stop error) (report.Answer, string) {
 	pods, err := b.Pods(ctx)
 	if err != nil {
-		return upgrade.Unsure, errortext.Why(errors.Join(stop, err))
+		return report.CannotTell, errortext.Why(errors.Join(stop, err))
 	}
 	for _, pod := range pods {
 		if !b.isNew(string(pod.UID)) {
@@ -150,24 +150,24 @@ func (b *byAge) diagnose(ctx context.Context, stop error) (upgrade.Answer, strin
 			}
 		}
 		if why := sandboxLimit(&pod); why != "" {
-			return upgrade.Unsure, fmt.Sprintf("pod %s cannot start on the kind cluster: %s", pod.Name, why)
+			return report.CannotTell, fmt.Sprintf("pod %s cannot start on the kind cluster: %s", pod.Name, why)
 		}
 	}
-	return upgrade.No, errortext.Why(stop) + b.lastWarning(ctx)
+	return report.No, errortext.Why(stop) + b.lastWarning(ctx)
 }
 
 // blockedEgress are the errors of a connection or a DNS query that would leave the kind cluster.
 var blockedEgress = []string{"no such host", "no route to host", "network is unreachable", "server misbehaving"}
 
-func judgeCrash(pod string, c corev1.ContainerStatus, log string) (upgrade.Answer, string) {
+func judgeCrash(pod string, c corev1.ContainerStatus, log string) (report.Answer, string) {
 	crash := fmt.Sprintf("container %s of pod %s keeps exiting with the new manifests", c.Name, pod)
 	if ended := c.LastTerminationState.Terminated; ended != nil {
 		crash += fmt.Sprintf(" (%s, exit code %d)", strings.TrimSpace(ended.Reason+" "+ended.Message), ended.ExitCode)
 	}
 	if slices.ContainsFunc(blockedEgress, func(text string) bool { return strings.Contains(log, text) }) {
-		return upgrade.Unsure, crash + ", possibly because the kind cluster cannot reach a service that it needs; " + log
+		return report.CannotTell, crash + ", possibly because the kind cluster cannot reach a service that it needs; " + log
 	}
-	return upgrade.No, crash + "; " + log
+	return report.No, crash + "; " + log
 }
 
 // sandboxLimit returns why the kind cluster, unlike another one, cannot start a pod; empty if there is no such reason.

@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 func TestDiagnoseBlamesTheManifestsOnlyForTheirOwnFailures(t *testing.T) {
@@ -20,12 +20,12 @@ func TestDiagnoseBlamesTheManifestsOnlyForTheirOwnFailures(t *testing.T) {
 	}
 	for want, c := range map[string]struct {
 		status corev1.PodStatus
-		answer upgrade.Answer
+		answer report.Answer
 	}{
-		"keeps exiting":    {container(corev1.ContainerStatus{RestartCount: 5}), upgrade.No},
-		"is sealed":        {container(corev1.ContainerStatus{}), upgrade.No},
-		"not have image":   {container(corev1.ContainerStatus{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}}), upgrade.Unsure},
-		"Insufficient cpu": {corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "Insufficient cpu"}}}, upgrade.Unsure},
+		"keeps exiting":    {container(corev1.ContainerStatus{RestartCount: 5}), report.No},
+		"is sealed":        {container(corev1.ContainerStatus{}), report.No},
+		"not have image":   {container(corev1.ContainerStatus{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}}), report.CannotTell},
+		"Insufficient cpu": {corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "Insufficient cpu"}}}, report.CannotTell},
 	} {
 		pod := &corev1.Pod{Namespace: "team", Name: "vault-0", UID: "new", Status: c.status}
 		vault := &target.Target{Client: fake.NewClientset(pod), Namespace: "team", Selector: labels.Everything()}
@@ -37,13 +37,13 @@ func TestDiagnoseBlamesTheManifestsOnlyForTheirOwnFailures(t *testing.T) {
 }
 
 func TestCrashOnClosedEgressIsNotANo(t *testing.T) {
-	if answer, reason := judgeCrash("vault-0", corev1.ContainerStatus{}, "lookup statsd.example.com: no such host"); answer != upgrade.Unsure {
+	if answer, reason := judgeCrash("vault-0", corev1.ContainerStatus{}, "lookup statsd.example.com: no such host"); answer != report.CannotTell {
 		t.Errorf("got %s: %s", answer, reason)
 	}
 }
 
 func TestRehearsedDowngradeIsANo(t *testing.T) {
-	for to, want := range map[string]upgrade.Answer{"1.19.0": upgrade.No, "1.21.4": upgrade.Go, "2.0.1": upgrade.Go} {
+	for to, want := range map[string]report.Answer{"1.19.0": report.No, "1.21.4": report.Go, "2.0.1": report.Go} {
 		r := NewRehearsal()
 		if r.judgeVersions("1.21.4", to); r.Answer != want {
 			t.Errorf("to %s: got %s, want %s", to, r.Answer, want)

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,17 +14,13 @@ import (
 // Report converts the result to a report with a verdict. It includes the findings of the check, whether or not they
 // are accepted.
 func (r *Result) Report(of report.Target) *report.Report {
-	all := &report.Report{Upgrade: r.impact()}
+	all := &report.Report{Started: r.started, Ended: time.Now(), Target: of, Upgrade: r.impact()}
 	r.AddTo(all)
-	step := upgrade.Step{Name: r.step, From: r.From, To: r.To, Started: r.started, Ended: time.Now(), Checks: all.Checks, Upgrade: all.Upgrade}
 	if r.Check != nil {
-		var checked []report.Check
-		checked, step.Accepted = r.Check.Section()
-		step.Checks, step.Upgrade.NotChecked = append(step.Checks, checked...), r.Check.Limits()
+		r.Check.AddTo(all)
 	}
-	evaluated := step.Report(of)
-	evaluated.Remarks, evaluated.Conditions = all.Remarks, all.Conditions
-	return evaluated
+	upgrade.Conclude(all, r.step)
+	return all
 }
 
 // AddTo adds the checks of the upgrade itself, its steps and its notes to a report.
@@ -42,33 +39,40 @@ func (r *Result) AddTo(all *report.Report) {
 	if r.Snapshot != "" {
 		all.Remarks = append(all.Remarks, "the snapshot for a rollback is "+r.Snapshot)
 	}
-	if r.Answer == upgrade.Go && len(r.Overridden) > 0 {
+	if r.Answer == report.Go && len(r.Overridden) > 0 {
 		all.Conditions = []string{"The upgrade itself succeeded, but it was started with --force"}
 	}
 }
 
-func (r *Result) checks() []report.Check {
-	var refused []upgrade.Hit
-	untried := ""
-	switch reasons := strings.Join(r.Reasons, "; "); r.Answer {
-	case upgrade.No:
-		refused = []upgrade.Hit{{Where: "the upgrade", What: reasons}}
-	case upgrade.Unsure:
-		untried = reasons
-	case upgrade.Go:
-		if r.Clients == nil {
-			untried = "no pod was replaced, so nothing was measured"
-		}
+// ownCheck returns the check of the upgrade itself.
+func (r *Result) ownCheck() report.Check {
+	const assertion = "all pods are upgraded in the correct order, with no outage over budget and no lost writes"
+	reasons := strings.Join(slices.Concat(r.failures, r.doubts), "; ")
+	if len(r.failures) == 0 {
+		return report.UpgradeCheck("upgrade-"+r.step, assertion, "", reasons)
 	}
-	own := upgrade.Proof("upgrade-"+r.step, "all pods are upgraded in the correct order, with no outage over budget and no lost writes", refused, untried)
-	if len(refused) > 0 {
-		own.Advice = &report.Advice{Problem: "the upgrade failed or did not start"}
+	c := report.UpgradeCheck("upgrade-"+r.step, assertion, "the upgrade: "+reasons, "")
+	c.Advice = &report.Advice{Problem: "the upgrade failed or did not start"}
+	return c
+}
+
+// outcome returns a report of only that check. Its verdict is the command's answer.
+func (r *Result) outcome() *report.Report {
+	own := &report.Report{Checks: []report.Check{r.ownCheck()}}
+	report.Judge(own, nil)
+	return own
+}
+
+// checks keeps an upgrade that was forced, or that replaced no pod, from counting as evidence.
+func (r *Result) checks() []report.Check {
+	own := r.ownCheck()
+	if own.Status == report.Passed && r.Clients == nil {
+		own.Status, own.Reason = report.Inconclusive, "no pod was replaced, so nothing was measured"
 	}
 	if len(r.Overridden) == 0 {
 		return []report.Check{own}
 	}
-	overridden := []upgrade.Hit{{Where: "started with --force", What: strings.Join(r.Overridden, "; ")}}
-	forced := upgrade.Proof("upgrade-check", "the check answers GO", overridden, "")
+	forced := report.UpgradeCheck("upgrade-check", "the check answers GO", "started with --force: "+strings.Join(r.Overridden, "; "), "")
 	forced.Advice = &report.Advice{Problem: "the upgrade was started despite objections"}
 	return []report.Check{own, forced}
 }

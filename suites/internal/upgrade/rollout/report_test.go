@@ -17,7 +17,7 @@ import (
 func upgraded() *Result {
 	rollback := []runbook.Step{{Why: "Stop Vault", Commands: []string{"kubectl scale"}}}
 	return &Result{
-		step: "run", started: time.Now(), From: "1.21.4", To: "2.0.1", Answer: upgrade.Go, rollback: rollback, Back: runbook.Lines(rollback),
+		step: "run", started: time.Now(), From: "1.21.4", To: "2.0.1", Answer: report.Go, rollback: rollback, Back: runbook.Lines(rollback),
 		Clients: &Clients{Budget: 8, Acknowledged: 962, Outages: []Outage{{Took: 0.4}, {Took: 3.2}}},
 	}
 }

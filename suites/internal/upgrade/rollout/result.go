@@ -14,14 +14,14 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
-// Result is the outcome of an upgrade.
+// Result is the record of an upgrade, and the JSON output of upgrade run and upgrade watch.
 type Result struct {
 	From  string `json:"from"`
 	To    string `json:"to"`
 	Image string `json:"image,omitempty"`
 	// Answer is Go if the upgrade met all requirements.
-	Answer  upgrade.Answer `json:"answer"`
-	Reasons []string       `json:"reasons,omitempty"`
+	Answer  report.Answer `json:"answer"`
+	Reasons []string      `json:"reasons,omitempty"`
 	// Overridden lists the objections that --force overrode.
 	Overridden []string `json:"overridden,omitempty"`
 	// Check is the result of the pre-upgrade check, or nil if none ran.
@@ -47,10 +47,12 @@ type Result struct {
 	// ReportDir is the directory of the report and the rollback script; empty if they were not written.
 	ReportDir string `json:"reportDir,omitempty"`
 
-	step     string // run, watch or rehearse
-	started  time.Time
-	podLost  bool           // another actor removed a pod, or a node failed
-	rollback []runbook.Step // the steps of Back
+	step    string // run, watch or rehearse
+	started time.Time
+	// failures and doubts are the Reasons that fail the upgrade, and those that leave it without a result.
+	failures, doubts []string
+	podLost          bool           // another actor removed a pod, or a node failed
+	rollback         []runbook.Step // the steps of Back
 }
 
 // Step is a pod replacement or an injected fault.
@@ -79,16 +81,14 @@ type Outage struct {
 	Error string `json:"error"`
 }
 
-// severity ranks the answers. The most severe one decides.
-var severity = map[upgrade.Answer]int{upgrade.Go: 0, upgrade.Unsure: 1, upgrade.No: 2}
-
-// Object adds a reason against the upgrade.
-func (r *Result) Object(answer upgrade.Answer, reason string) {
-	if severity[answer] > severity[r.Answer] {
-		r.Answer, r.Reasons = answer, slices.Insert(r.Reasons, 0, reason) // the deciding reason comes first
-		return
+// Object adds a reason against the upgrade: a failure if answer is No, and otherwise a lack of evidence.
+func (r *Result) Object(answer report.Answer, reason string) {
+	if answer == report.No {
+		r.failures = append(r.failures, reason)
+	} else {
+		r.doubts = append(r.doubts, reason)
 	}
-	r.Reasons = append(r.Reasons, reason)
+	r.Answer, r.Reasons = r.outcome().Answer(), slices.Concat(r.failures, r.doubts) // the deciding reason comes first
 }
 
 // judgeLoad stops the load and evaluates it. It first lets the load settle: clients reach a pod only some time after
@@ -120,9 +120,9 @@ func (r *Result) judgeClients(seen measure.Result, err error, budget time.Durati
 		r.Object(r.blame(), "Vault was unavailable to clients "+how+"; the budget is "+round(budget))
 	}
 	if len(c.Lost) > 0 {
-		r.Object(upgrade.No, "acknowledged writes were lost; the first is "+c.Lost[0])
+		r.Object(report.No, "acknowledged writes were lost; the first is "+c.Lost[0])
 	}
 	if err != nil {
-		r.Object(upgrade.Unsure, "the client measurements are incomplete: "+errortext.Why(err))
+		r.Object(report.CannotTell, "the client measurements are incomplete: "+errortext.Why(err))
 	}
 }

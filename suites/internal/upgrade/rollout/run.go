@@ -94,25 +94,26 @@ func Run(ctx context.Context, v *measure.Vault, opts Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Result{step: "run", started: time.Now(), From: checked.From, To: checked.To, Image: checked.Image, Answer: upgrade.Go, Check: checked}
+	r := &Result{step: "run", started: time.Now(), From: checked.From, To: checked.To, Image: checked.Image, Answer: report.Go, Check: checked}
 	r.Accepted = checked.AcceptedFindings()
 	if opts.DryRun {
 		r.DryRun = &Plan{Context: v.Target.Cluster.Context, Server: v.Config.Host, Namespace: v.Namespace, StatefulSet: v.StatefulSet}
 	}
-	if answer := checked.Answer(); answer != upgrade.Go {
+	if answer := checked.Report().Answer(); answer != report.Go {
 		r.Object(answer, "the check before the upgrade returned "+strings.ToUpper(string(answer))+": "+objections(checked))
 	}
 	if len(s.pending) > 0 {
-		r.Object(upgrade.Unsure, fmt.Sprintf("the upgrade would also apply an unrelated pending change to %s: "+
+		r.Object(report.CannotTell, fmt.Sprintf("the upgrade would also apply an unrelated pending change to %s: "+
 			"roll out that change of StatefulSet %s first", strings.Join(s.pending, ", "), v.StatefulSet))
 	}
 	if forced != "" {
-		r.Object(upgrade.Unsure, forced)
+		r.Object(report.CannotTell, forced)
 	}
-	if r.Answer != upgrade.Go && !opts.Force {
+	if r.Answer != report.Go && !opts.Force {
 		return r, nil
 	}
-	r.Overridden, r.Reasons, r.Answer = r.Reasons, nil, upgrade.Go
+	r.Overridden, r.Reasons, r.Answer = r.Reasons, nil, report.Go
+	r.failures, r.doubts = nil, nil
 	u, err := prepare(ctx, v, r, s, opts)
 	if err != nil {
 		return nil, err

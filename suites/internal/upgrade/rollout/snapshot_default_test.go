@@ -9,8 +9,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // withoutToken returns a prepared upgrade of a Vault on Raft, from which no snapshot can be read.
@@ -21,7 +21,7 @@ func withoutToken(t *testing.T, opts Options) *running {
 	u := &running{
 		vault: measure.On(found, measure.Options{}), live: &live{Target: found, raft: true}, roller: replacer,
 		set: &set{t: found, uid: "0a1b2c3d-4", image: oldImage, next: newImage}, before: pods.pods, opts: opts,
-		result: &Result{From: "1.21.1", To: "2.0.1", Answer: upgrade.Go},
+		result: &Result{From: "1.21.1", To: "2.0.1", Answer: report.Go},
 	}
 	u.back.UID = u.set.uid
 	return u

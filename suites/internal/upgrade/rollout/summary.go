@@ -7,7 +7,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // String formats the change on one line.
@@ -33,17 +32,16 @@ func (s Step) String() string {
 // Summary returns the result for [report.Summary]. Unlike in [Result.Report], the verdict is that of the upgrade
 // itself, even if it was forced or replaced no pod.
 func (r *Result) Summary() *report.Report {
-	s := &report.Report{Verdict: r.Answer.Verdict(), Ended: time.Now(), Upgrade: r.impact(), Conditions: r.Reasons, Remarks: r.Notes}
+	s := &report.Report{Verdict: r.outcome().Verdict, Ended: time.Now(), Upgrade: r.impact(), Conditions: r.Reasons, Remarks: r.Notes}
 	if r.Check != nil {
-		s.Checks, s.Accepted = r.Check.Section()
-		s.Upgrade.NotChecked = r.Check.Limits()
+		r.Check.AddTo(s)
 	}
 	text, title, forced := &s.Upgrade.Text, "Upgrade", "Started"
 	switch {
 	case r.DryRun != nil:
 		title, forced, text.Lead = "Dry run of the upgrade", "Would start", "Nothing was changed."
 		text.Lists = r.DryRun.lists()
-	case r.Answer == upgrade.Go && r.Clients == nil:
+	case r.Answer == report.Go && r.Clients == nil:
 		text.Lead = "No pod was replaced."
 	}
 	text.Subject = fmt.Sprintf("%s of Vault from %s to %s", title, r.From, r.To)

@@ -10,7 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 func TestARevertedStatefulSetStopsTheUpgrade(t *testing.T) {
@@ -59,9 +59,9 @@ func TestNoPodIsDeletedWhileTheStatefulSetIsUnreadable(t *testing.T) {
 }
 
 func TestJudgeTemplate(t *testing.T) {
-	for image, want := range map[string]upgrade.Answer{newImage: upgrade.Go, "mirror.example.org/vault:2.0.1": upgrade.Go, oldImage: upgrade.No, "hashicorp/vault:stable": upgrade.No} {
+	for image, want := range map[string]report.Answer{newImage: report.Go, "mirror.example.org/vault:2.0.1": report.Go, oldImage: report.No, "hashicorp/vault:stable": report.No} {
 		vault, _ := cluster(statefulSet(image, rolling))
-		r := &Result{To: "2.0.1", Answer: upgrade.Go}
+		r := &Result{To: "2.0.1", Answer: report.Go}
 		if r.judgeTemplate(t.Context(), vault, newImage); r.Answer != want {
 			t.Errorf("with %s in the template, got %s (%v), want %s", image, r.Answer, r.Reasons, want)
 		}

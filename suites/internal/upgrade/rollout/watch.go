@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
@@ -46,7 +46,7 @@ func Watch(ctx context.Context, v *measure.Vault, opts WatchOptions) (*Result, e
 	if err != nil {
 		return nil, err
 	}
-	r := &Result{step: "watch", started: time.Now(), From: traits.Version, To: to, Answer: upgrade.Go}
+	r := &Result{step: "watch", started: time.Now(), From: traits.Version, To: to, Answer: report.Go}
 	if older(members, to) == nil {
 		return nil, fmt.Errorf("all pods already run %s: start the watch before the upgrade", to)
 	}
@@ -79,7 +79,7 @@ func Watch(ctx context.Context, v *measure.Vault, opts WatchOptions) (*Result, e
 	if watched == nil {
 		r.judgeEnd(ending, l)
 	} else {
-		r.Object(upgrade.Unsure, "the upgrade did not finish: "+errortext.Why(watched))
+		r.Object(report.CannotTell, "the upgrade did not finish: "+errortext.Why(watched))
 	}
 	opts.Logf("verifying the clients' writes")
 	r.judgeLoad(ending, load, outageBudget(opts.Outage, traits))

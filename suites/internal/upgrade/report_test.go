@@ -23,7 +23,7 @@ func TestAcceptedFindingsDoNotPreventTheStart(t *testing.T) {
 	g.Expect(r.AcceptedFindings()).To(BeEmpty())
 
 	r.accepted = []report.Acceptance{{Check: "mlock", Owner: "platform", Reason: "planned", Until: "2099-01-01"}}
-	g.Expect(r.Answer()).To(Equal(No))
+	g.Expect(r.Report().Answer()).To(Equal(report.No))
 	g.Expect(r.PreventsStart()).To(BeFalse())
 	g.Expect(r.AcceptedFindings()).To(ConsistOf(And(HavePrefix("mlock: vault.hcl: it is missing"), ContainSubstring("accepted by platform"))))
 }
@@ -36,7 +36,7 @@ func TestOnlyADenialIsAMissingPermission(t *testing.T) {
 		found, r := &facts{unread: map[part]string{}}, &Result{}
 		found.note(partPolicies, cause)
 		r.classifyAll(changes, found, version.MustParseGeneric("1.21.4"), version.MustParseGeneric("2.0.4"))
-		g.Expect(r.Answer()).To(Equal(Unsure))
+		g.Expect(r.Report().Answer()).To(Equal(report.CannotTell))
 		g.Expect(r.LacksPermissions()).To(Equal(want), "%v", cause)
 	}
 }
@@ -59,7 +59,7 @@ func TestTheTestPodConfirmsWhatASearchPredicts(t *testing.T) {
 	for cause, want := range map[string]string{"startup": "image-ipc-lock", "policy/ci": "duplicate-policy-attributes", "policy/other": ""} {
 		r := judged(t, found, "1.20.4", "2.0.1")
 		r.TestPod = &TestPodResult{Refused: []Hit{{cause: causeOf(cause)}}}
-		checks, _ := r.Section()
+		checks := r.Report().Checks
 		NewWithT(t).Expect(checks).To(ContainElement(And(
 			HaveField("ID", newVersionID), HaveField("Findings", ConsistOf(HaveField("Confirms", want))),
 		)), cause)
