@@ -113,7 +113,7 @@ type Report struct {
 	// Trend is the comparison with the earlier runs in the artifacts directory. It is nil if none of them, nor this run,
 	// measured an outage. Older reports lack it.
 	Trend *Trend `json:"trend,omitempty"`
-	// Upgrade is set only in the reports of upgrade gate, upgrade run, upgrade watch and drill.
+	// Upgrade is set only in the reports of gate, upgrade run, upgrade watch and drill.
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// Drill is set only in the report of a drill.
 	Drill *Drill `json:"drill,omitempty"`

@@ -51,7 +51,7 @@ func page(changes []Change) string {
 
 <!-- Generated from changes.yaml by ` + "`make docs`" + `. Do not edit. -->
 
-This page lists the changes that ` + "`vaultproof upgrade check`" + ` [looks for](../../docs/upgrade-check.md). A change applies to an upgrade if the new version includes it and the current version does not. HashiCorp backports many changes, so the tables list the first affected release of each release line. Later release lines include the change from their first release.
+This page lists the changes that ` + "`vaultproof gate`" + ` [looks for](../../UPGRADE.md#the-check). A change applies to an upgrade if the new version includes it and the current version does not. HashiCorp backports many changes, so the tables list the first affected release of each release line. Later release lines include the change from their first release.
 `)
 	for _, effect := range effects {
 		fmt.Fprintf(&out, "\n## %s\n\n| ID | Change | Introduced in | Detected from | Remediation | Source |\n| --- | --- | --- | --- | --- | --- |\n", headings[effect])

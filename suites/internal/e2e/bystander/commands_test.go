@@ -16,7 +16,6 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // command prepares a command that treats the kind cluster as the user's own.
@@ -66,11 +65,12 @@ func (s *site) readOnlyCommands(t *testing.T) {
 	audit := s.certify(t, "--profile", "audit").Run().Report(s.artifacts)
 	harness.Must(t, expect.Verify(audit, expect.Passes("ACT-01"), expect.Passes("OPS-18")))
 
-	check := command(t, "upgrade", "check", "--target", s.targetFile, "--to", s.nextImage, "--output", "json").Run()
-	var result upgrade.Result
+	check := command(t, "gate", "--check-only", "--target", s.targetFile, "--to", s.nextImage, "--output", "json",
+		"--artifacts", t.TempDir()).Run()
+	var result report.Report
 	harness.Must(t, json.Unmarshal([]byte(check.Stdout()), &result))
-	if result.TestPod == nil || result.TestPod.Version != result.To {
-		t.Errorf("the test pod of the upgrade check reported %+v, want version %s", result.TestPod, result.To)
+	if u := result.Upgrade; u.TestPod == nil || u.TestPod.Version != u.To {
+		t.Errorf("the gate's test pod reported %+v, want version %s", u.TestPod, u.To)
 	}
 }
 

@@ -1,3 +1,3 @@
-// Package manifests has the end-to-end tests of `vaultproof certify --manifests`, `upgrade rehearse --manifests` and
+// Package manifests has the end-to-end tests of `vaultproof certify --manifests`, `gate --rollout` and
 // package sandbox. Run them with `make e2e NAME=manifests`.
 package manifests

@@ -23,6 +23,9 @@ type command struct {
 func (v *vault) command(step, image string, flags ...string) *command {
 	c := &command{v: v, junit: v.file(step + ".xml")}
 	args := []string{"upgrade", step, "--kubeconfig", harness.Kubeconfig(), "--target", v.file("target.yaml"), "--to", image, "--junit", c.junit}
+	if step == "gate" {
+		args = append(args, "--artifacts", v.file("gate-artifacts"))
+	}
 	c.Process = harness.Command(v.t, append(args, flags...)...)
 	return c
 }

@@ -16,7 +16,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 	"github.com/vaultproof/vaultproof/suites/upgradetest"
 )
 
@@ -70,13 +74,27 @@ func (r row) verifyGate(v *vault) {
 	if r.finding != "" {
 		want = answerNo
 	}
-	failed := v.command("check", r.image()).expect(want).failedChecks()
+	if r.rehearse && want == answerGo {
+		v.command("gate", r.image()).expect(want)
+		return
+	}
+	failed := v.command("gate", r.image(), "--check-only").expect(want).failedChecks()
 	if r.finding != "" && !slices.Contains(failed, r.finding) {
 		v.t.Errorf("the failed checks are %q, want %s", failed, r.finding)
 	}
 	if r.rehearse {
-		v.command("rehearse", r.image()).expect(want)
+		r.requireFailedRehearsal(v)
 	}
+}
+
+// requireFailedRehearsal runs the copies directly, because the gate omits them if the new version would not start.
+func (r row) requireFailedRehearsal(v *vault) {
+	found, err := target.Find(v.t.Context(), kube.Fast(v.lab.config), target.Options{File: v.file("target.yaml")})
+	harness.Must(v.t, err)
+	result, err := vaultcopy.Run(v.t.Context(), found, vaultcopy.Options{To: r.image(), Timeout: 30 * time.Minute})
+	harness.Must(v.t, err)
+	copies := result.Report()
+	NewWithT(v.t).Expect(copies.Answer()).To(Equal(report.No), "%q", copies.Reasons)
 }
 
 // upgrade replaces the pod and unseals the new one, without vaultproof. It returns why the application then fails.

@@ -57,12 +57,12 @@ func (r shapeRow) test(t *testing.T, l *lab) {
 
 func (r shapeRow) run(v *vault, load []string) {
 	if r.shape.Unsealer == shape.Transit { // the end-to-end test rehearse covers the unseal script
-		v.command("rehearse", r.image(), "--allow-seal-access").expect(answerGo)
+		v.command("gate", r.image(), "--allow-seal-access").expect(answerGo)
 	}
 	if r.shape.SelfHeal {
 		v.merge(r.image())
 	}
-	// The command runs `upgrade check` first, and continues only after GO.
+	// The command runs the check first, and continues only after GO.
 	run := v.command("run", r.image(), append(load, "--snapshot", v.file("before.snap"))...)
 	run.Run()
 	run.verifyLoad()

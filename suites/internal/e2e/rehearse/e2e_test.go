@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy/behavior"
 )
@@ -48,6 +49,7 @@ func rehearsed(t *testing.T, vault *target.Target, opts vaultcopy.Options) *vaul
 	t.Helper()
 	opts.To, opts.Timeout = runningVersion(t, vault), 10*time.Minute
 	before := podIdentities(t, vault)
+	harness.Must(t, vaultcopy.VerifyPermissions(t.Context(), vault, opts))
 	result, err := vaultcopy.Run(t.Context(), vault, opts)
 	harness.Must(t, err)
 	if after := podIdentities(t, vault); !slices.Equal(before, after) {
@@ -111,7 +113,7 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 	// The shipped policy does not allow this write, so it shows that the command has the copy's root token.
 	const command = `curl --fail --silent --show-error --noproxy '*' --cacert "$VAULT_CACERT" \
 		--header "X-Vault-Token: $VAULT_TOKEN" --data '{"policy": "# empty"}' "$VAULT_ADDR/v1/sys/policies/acl/only-in-the-copy"`
-	opts := vaultcopy.Options{Kubeconfig: harness.Kubeconfig(), Test: vaultcopy.Command(command, t.Output())}
+	opts := vaultcopy.Options{Test: vaultcopy.Command(command, t.Output())}
 	result := rehearsed(t, limited, opts)
 	if result.Compared[string(behavior.Capabilities)] == 0 || result.Compared["your test"] == 0 {
 		t.Errorf("compared %v, want requests to both versions and the command", result.Compared)
@@ -123,12 +125,14 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 		}
 		return err
 	}))
-	if result.Answer != report.Go || result.Outage <= 0 || result.Back.Open <= 0 {
+	if result.Report().Answer() != report.Go || result.Outage <= 0 || result.Back.Open <= 0 {
 		t.Errorf("%+v, want go, with the outage and rollback times", result)
 	}
-	harness.Must(t, report.Summary(t.Output(), result.Summary()))
+	harness.Must(t, report.Summary(t.Output(), result.Report()))
+	back, err := runbook.Of(t.Context(), limited, result.Back.Image, harness.Kubeconfig())
+	harness.Must(t, err)
 	if !t.Failed() {
-		followRunbook(t, vault, result.Runbook)
+		followRunbook(t, vault, append([]runbook.Step{back.Before()}, back.Back()...))
 	}
 }
 
@@ -150,7 +154,7 @@ func TestEgressPolicyIsDetected(t *testing.T) {
 	}()
 	result := rehearsed(t, vault, vaultcopy.Options{})
 	harness.Must(t, <-opened)
-	if result.Answer != report.CannotTell || result.SnapshotBytes != 0 || !strings.Contains(result.New.Untried, "NetworkPolicies") {
-		t.Errorf("another policy allows egress, and the answer is %s, with a snapshot of %d bytes: %s", result.Answer, result.SnapshotBytes, result.New.Untried)
+	if result.Report().Answer() != report.CannotTell || result.SnapshotBytes != 0 || !strings.Contains(result.New.Untried, "NetworkPolicies") {
+		t.Errorf("another policy allows egress, and the answer is %s, with a snapshot of %d bytes: %s", result.Report().Answer(), result.SnapshotBytes, result.New.Untried)
 	}
 }

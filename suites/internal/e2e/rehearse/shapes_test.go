@@ -61,9 +61,9 @@ func requireGo(t *testing.T, vault *target.Target, opts vaultcopy.Options) *vaul
 	result, err := vaultcopy.Run(t.Context(), vault, opts)
 	harness.Must(t, err)
 	t.Logf("the rehearsal took %s", time.Since(began).Round(time.Second))
-	if result.Answer != report.Go {
-		harness.Must(t, report.Summary(t.Output(), result.Summary()))
-		t.Fatalf("got %s, want go", result.Answer)
+	if result.Report().Answer() != report.Go {
+		harness.Must(t, report.Summary(t.Output(), result.Report()))
+		t.Fatalf("got %s, want go", result.Report().Answer())
 	}
 	return result
 }

@@ -52,9 +52,10 @@ func TestTransitSeal(t *testing.T) {
 			copied.SetToken(deployed.Token)
 			return copied.Sys().DeletePolicyWithContext(ctx, "app")
 		}
+		harness.Must(t, vaultcopy.VerifyPermissions(t.Context(), limited, opts))
 		result, err := vaultcopy.Run(t.Context(), limited, opts)
 		harness.Must(t, err)
-		g.Expect(result.Answer).To(Equal(report.No))
+		g.Expect(result.Report().Answer()).To(Equal(report.No))
 		g.Expect(result.New.Refused).To(ConsistOf(HaveField("Where", ContainSubstring(`"app"`))))
 		g.Expect(result.Back.Refused).To(BeEmpty())
 		g.Expect(result.Back.Untried).To(BeEmpty())

@@ -12,11 +12,11 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // TestChartDefaults runs the command on the defaults of HashiCorp's chart: one pod, no TLS and no audit device, here as
@@ -27,26 +27,28 @@ func TestChartDefaults(t *testing.T) {
 	harness.Must(t, err)
 	admin := deployOnePod(t, shape.Shape{Name: "check-deployment", Storage: shape.File, Deployment: true})
 	user := granted.For(t, admin, access.UpgradeCheck)
-	check := func(code int, flags ...string) upgrade.Result {
+	check := func(code int, flags ...string) []report.Check {
 		t.Helper()
-		run := harness.Command(t, append([]string{
-			"upgrade", "check", "--output", "json", "--namespace", admin.Namespace,
-			"--kubeconfig", user.Kubeconfig, "--token-file", user.TokenFile,
+		run := checkOnly(t, append([]string{
+			"--namespace", admin.Namespace, "--kubeconfig", user.Kubeconfig, "--token-file", user.TokenFile,
 		}, flags...)...).Run()
 		g.Expect(run.ExitCode()).To(Equal(code))
 		g.Expect(run.Output()).NotTo(ContainSubstring("Copying stderr failed"), "client-go must not log")
-		return checked(t, run)
+		return checked(t, run).Checks
 	}
 
-	requiresIPCLock := ContainElement(HaveField("ID", "image-ipc-lock"))
-	g.Expect(check(1, "--to", "2.0.1", "--test-pod=false").Findings).To(requiresIPCLock)
-	g.Expect(check(0, "--to", "2.0.4", "--test-pod=false").Findings).NotTo(requiresIPCLock)
-	g.Expect(check(2, "--to", "9.0.0", "--test-pod=false").Unread).To(ContainElement(HaveField("Changes", ContainElement("unlisted-changes"))))
+	const ipcLock = "image-ipc-lock"
+	has := func(id string, status report.Status, reason string) OmegaMatcher {
+		return ContainElement(And(HaveField("ID", id), HaveField("Status", status), HaveField("Reason", ContainSubstring(reason))))
+	}
+	g.Expect(check(1, "--to", "2.0.1", "--test-pod=false")).To(has(ipcLock, report.Failed, ""))
+	g.Expect(check(0, "--to", "2.0.4", "--test-pod=false")).NotTo(has(ipcLock, report.Failed, ""))
+	g.Expect(check(2, "--to", "9.0.0", "--test-pod=false")).To(has("unlisted-changes", report.Inconclusive, ""))
 	// Only the official image has the file capability that makes it require IPC_LOCK.
 	if supplied.Vault.Source == images.OfficialImage {
-		g.Expect(check(1, "--to", next).TestPod.Refused).NotTo(BeEmpty())
+		g.Expect(check(1, "--to", next)).To(has("new-version", report.Failed, "the new version rejected"))
 	} else {
-		g.Expect(check(0, "--to", next).Overruled).To(requiresIPCLock)
+		g.Expect(check(0, "--to", next)).To(has(ipcLock, report.Passed, "the test pod worked despite this"))
 	}
 }
 

@@ -9,10 +9,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // lab is a disposable Vault.
@@ -55,9 +55,15 @@ func TestStandaloneVault(t *testing.T) {
 	t.Run("every search", l.findsEveryChange) // last, because it breaks the configuration
 }
 
-// checked decodes the output of `upgrade check --output json`.
-func checked(t *testing.T, p *harness.Process) (result upgrade.Result) {
+// checkOnly prepares `vaultproof gate --check-only`, with its report on standard output.
+func checkOnly(t *testing.T, flags ...string) *harness.Process {
 	t.Helper()
-	harness.Must(t, json.Unmarshal([]byte(p.Stdout()), &result))
-	return result
+	return harness.Command(t, append([]string{"gate", "--check-only", "--output", "json", "--artifacts", t.TempDir()}, flags...)...)
+}
+
+// checked decodes the output of checkOnly.
+func checked(t *testing.T, p *harness.Process) (r report.Report) {
+	t.Helper()
+	harness.Must(t, json.Unmarshal([]byte(p.Stdout()), &r))
+	return r
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -79,11 +80,10 @@ func (l *lab) same(ctx context.Context, before state) error {
 	})
 }
 
-// start starts `vaultproof upgrade check`.
+// start starts the check.
 func (l *lab) start(t *testing.T) *harness.Process {
 	t.Helper()
-	return harness.Command(t, "upgrade", "check", "--kubeconfig", harness.Kubeconfig(), "--target", l.file,
-		"--to", images.PortableVault, "--output", "json").Start()
+	return checkOnly(t, "--kubeconfig", harness.Kubeconfig(), "--target", l.file, "--to", images.PortableVault).Start()
 }
 
 // awaitTestPod waits until the pod on the new image runs, and returns its Job.
@@ -108,8 +108,10 @@ func (l *lab) changesNothing(t *testing.T) {
 	before, err := l.state(t.Context())
 	harness.Must(t, err)
 	complete := l.start(t).Wait()
-	if pod := checked(t, complete).TestPod; complete.ExitCode() != 0 || pod.Taken == 0 || pod.Reached != "" {
-		t.Fatalf("got exit code %d and the test pod %+v, want GO from an isolated test pod", complete.ExitCode(), pod)
+	r := checked(t, complete)
+	pod, isolated := r.Upgrade.TestPod, slices.Contains(r.Remarks, "network isolation of the test pod was confirmed")
+	if complete.ExitCode() != 0 || pod == nil || pod.Accepted == 0 || !isolated {
+		t.Fatalf("got exit code %d, the test pod %+v and %q, want GO from an isolated test pod", complete.ExitCode(), pod, r.Reasons)
 	}
 	if err := l.same(t.Context(), before); err != nil {
 		t.Errorf("after a check: %v", err)

@@ -4,13 +4,17 @@ package manifests
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testaccepted"
 	rehearsal "github.com/vaultproof/vaultproof/suites/internal/upgrade/manifests"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
@@ -29,14 +33,21 @@ func TestRehearseHarmlessChange(t *testing.T) {
 }
 
 func TestRehearseCommandFindsABrokenStart(t *testing.T) {
-	command := run(t, "upgrade", "rehearse", "--output", "json",
-		"--base", values{Namespace: rehearsalNamespace}.file(t), "--manifests", values{Namespace: rehearsalNamespace, LogLevel: "loud"}.file(t))
-	var result rollout.Result
-	harness.Must(t, json.Unmarshal([]byte(command.Stdout()), &result))
-	code := command.ExitCode()
-	if code != 1 || result.Answer != report.No || !strings.Contains(strings.Join(result.Reasons, " "), "unknown log level") {
-		t.Errorf("got %s with exit code %d: %v", result.Answer, code, result.Reasons)
-	}
+	base := values{Namespace: rehearsalNamespace}.file(t)
+	broken := values{Namespace: rehearsalNamespace, LogLevel: "loud"}.file(t)
+	// The comparison of the manifests predicts the failure, and the gate would end there.
+	accepted := filepath.Join(t.TempDir(), "accepted.yaml")
+	run(t, "gate", "--artifacts", t.TempDir(), "--base", base, "--manifests", broken, "--write-accepted", accepted)
+	command := run(t, "gate", "--rollout", "--output", "json", "--artifacts", harness.Reports(t, t.Name()),
+		"--base", base, "--manifests", broken, "--accepted", testaccepted.Review(t, accepted))
+	var r report.Report
+	harness.Must(t, json.Unmarshal([]byte(command.Stdout()), &r))
+	g := NewWithT(t)
+	g.Expect(command.ExitCode()).To(Equal(1))
+	g.Expect(r.Answer()).To(Equal(report.No))
+	g.Expect(r.Checks).To(ContainElement(And(
+		HaveField("ID", "upgrade-rehearse"), HaveField("Status", report.Failed), HaveField("Reason", ContainSubstring("unknown log level")),
+	)))
 	requireRemoved(t, rehearsalNamespace)
 }
 
@@ -60,8 +71,7 @@ func rehearse(t *testing.T, from, to values) *rollout.Result {
 	change, err := s.PlanUpgrade(t.Context(), read(to))
 	harness.Must(t, err)
 	harness.Cleanup(t, s.Remove)
-	result := rollout.NewRehearsal()
-	rehearsal.Rehearsal{Sandbox: s, Upgrade: change, Logf: t.Logf}.Run(t.Context(), result)
+	result, _ := rehearsal.Rollout{Sandbox: s, Upgrade: change, Logf: t.Logf}.Run(t.Context())
 	harness.Must(t, report.Summary(t.Output(), result.Summary()))
 	return result
 }
