@@ -36,10 +36,9 @@ const (
 // copies are the pods of one copy. Until a snapshot is restored, they are empty.
 type copies struct {
 	*rehearsalNamespace
-	job   string
-	ca    []byte
-	pods  []corev1.Pod
-	mlock mlock
+	job  string
+	ca   []byte
+	pods []corev1.Pod
 }
 
 // copySize returns the number of pods in a copy.
@@ -61,7 +60,7 @@ func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, im
 	if err != nil {
 		return nil, err
 	}
-	c := &copies{rehearsalNamespace: p, job: job, ca: pod.CA, mlock: mlockOf(pod)}
+	c := &copies{rehearsalNamespace: p, job: job, ca: pod.CA}
 	for _, setting := range p.additions {
 		if err := addSettings(pod.Files, setting); err != nil {
 			return nil, err

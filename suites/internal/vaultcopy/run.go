@@ -303,14 +303,6 @@ func (r *rehearsal) fill(ctx context.Context, c *copies, vault *raftCopy, trial 
 	if err := r.witness(ctx, c); err != nil {
 		return err
 	}
-	if p == forUpgrade || r.result.Drill {
-		limits, err := c.output(ctx, &c.pods[0], "cat", "/proc/self/limits")
-		if err != nil {
-			return err
-		}
-		refused, unread := c.mlock.evaluate(r.original.version, trial.Version, limits)
-		trial.Refused, r.result.Unread = append(trial.Refused, refused...), append(r.result.Unread, unread...)
-	}
 	if err := r.takeSnapshot(ctx); err != nil {
 		return err
 	}

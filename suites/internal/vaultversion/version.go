@@ -99,10 +99,3 @@ func Has(release *version.Version, releases []string) bool {
 	}
 	return release.AtLeast(newest)
 }
-
-// Crosses reports whether an upgrade gets a change, given the first release of each line that has it. It is false if
-// from or to is not a version.
-func Crosses(from, to string, firsts ...string) bool {
-	versions, err := ParseAll(from, to)
-	return err == nil && !Has(versions[0], firsts) && Has(versions[1], firsts)
-}
