@@ -67,7 +67,7 @@ With --verbose, this help also lists the less common flags.`,
 	g.subcommand(cmd, validate, g.run)
 	flags.Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (default: the version in --manifests)"
 	return callWithFlags(job, cmd, "to context kubeconfig namespace token-file target manifests base kubernetes-version "+
-		"certify rollout check-only allow-seal-access accepted artifacts")
+		"certify rollout check-only allow-seal-access accepted")
 }
 
 // validate checks the flags, and reads the files that they name.
