@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 )
 
 // GameDay selects faults by name, and the alerts that they must cause. RES-13 injects them instead of its random walk.
@@ -29,18 +30,7 @@ func (g GameDay) AlertsOf(fault string) (names []string) {
 }
 
 // NamedFault is a fault that a user can select.
-type NamedFault struct {
-	// Check is the ID of the check that otherwise injects it.
-	Check string
-	// Lasts means that it can be held.
-	Lasts bool
-}
+type NamedFault = catalog.Fault
 
 // NamedFaults has the faults of a game day, by their kind in the report. Each one that lasts can be renewed.
-var NamedFaults = map[string]NamedFault{
-	"pod-delete": {"RES-01", false}, "process-kill": {"RES-02", false}, "node-drain": {"RES-03", false},
-	"zone-partition": {"RES-05", true}, "zone-loss": {"RES-06", true}, "quorum-loss": {"RES-07", true},
-	"all-pods-delete": {"RES-08", false}, "process-stop": {"RES-11", true},
-	"stalled-disk": {"RES-17", true}, "slow-disk": {"RES-17", true}, "blocked-port": {"RES-17", true},
-	"packet-loss": {"RES-17", true}, "starved-cpu": {"RES-17", true},
-}
+var NamedFaults = catalog.Selectable()

@@ -1,15 +1,13 @@
 package resilience
 
 import (
-	"context"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -49,9 +47,7 @@ var res01 = conformance.Check{
 var _ = conformance.Assert(res01, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("deleting the active pod under load")
 	results, err := trial.Repeat(ctx, r, trial.Plan{
-		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
-			return &fault.PodDelete{Env: r.Faults, Pod: active.Pod.Name}, nil
-		},
+		Make:   atActive(r, catalog.PodDelete, 0),
 		Outage: r.Budget,
 	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
 		g.Expect(res).To(failOverToStandby())

@@ -10,9 +10,8 @@ import (
 	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -52,9 +51,7 @@ var _ = conformance.Assert(res12, conformance.Chaos, func(ctx ginkgo.SpecContext
 	r.By("filling the disks of the active Vault under load")
 	var full time.Time // when the disk was confirmed full
 	return runOnceWithinBudget(ctx, r, trial.Plan{
-		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
-			return &fault.DiskFull{Env: r.Faults, Pod: active.Pod.Name, Duration: fullFor + trial.Overtime(r) + fullMargin}, nil
-		},
+		Make: atActive(r, catalog.DiskFull, fullFor+trial.Overtime(r)+fullMargin),
 		Hold: func(ctx context.Context, injected trial.ActiveFault) error {
 			full = time.Now()
 			return trial.FlowUntil(ctx, r, injected.At.Add(fullFor))

@@ -5,16 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/fault/schedule"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 )
 
 // heldLifetime is when a named fault expires unless the run renews it.
@@ -70,11 +69,8 @@ func injectNamedFaults(ctx context.Context, r *conformance.Case) error {
 func planNamedFault(r *conformance.Case, s schedule.Step) trial.Plan {
 	p := trial.Plan{HeldFor: s.Hold, Outage: budgetOfNamedFault(r, s.Kind)}
 	p.Make = func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-		if slices.Contains(degraded.Kinds, degraded.Kind(s.Kind)) {
-			return degraded.Kind(s.Kind).Of(r.Faults, r.Target, active.Pod, heldLifetime)
-		}
 		s.Target = active.Pod.Name
-		return faultForStep(ctx, s, stepState{r: r, states: states, active: active, lifetime: heldLifetime})
+		return faultForStep(ctx, r, s, aimAtActive(r, states, active, heldLifetime))
 	}
 	if s.Hold > 0 {
 		p.Hold = func(ctx context.Context, _ trial.ActiveFault) error {
@@ -86,7 +82,7 @@ func planNamedFault(r *conformance.Case, s schedule.Step) trial.Plan {
 
 // budgetOfNamedFault returns the budget of the fault's own check, or 0 if this Vault cannot serve during the fault.
 func budgetOfNamedFault(r *conformance.Case, name string) time.Duration {
-	if name == "quorum-loss" || r.Traits.Standalone {
+	if name == string(catalog.QuorumLoss) || r.Traits.Standalone {
 		return 0
 	}
 	return r.BudgetOf(conformance.NamedFaults[name].Check)
@@ -96,7 +92,7 @@ func budgetOfNamedFault(r *conformance.Case, name string) time.Duration {
 func evaluateNamedFault(r *conformance.Case, s schedule.Step, res trial.Result) error {
 	budget := budgetOfNamedFault(r, s.Kind)
 	if budget == 0 && s.Hold > 0 {
-		if res.Outage.LowerBound() && s.Kind != "quorum-loss" {
+		if res.Outage.LowerBound() && s.Kind != string(catalog.QuorumLoss) {
 			r.Warn("clients were out until the run ended %s of %s", res.Kind, res.Target)
 		}
 		budget, res = r.Budget, outageAfter(res, res.Ending)

@@ -1,7 +1,6 @@
 package resilience
 
 import (
-	"slices"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -9,13 +8,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 )
 
 func TestEveryNamedFaultExists(t *testing.T) {
 	for name, named := range conformance.NamedFaults {
-		walks := slices.ContainsFunc(walkFaults, func(f walkFault) bool { return f.kind == name && f.lasts == named.Lasts })
-		if !walks && !slices.Contains(degraded.Kinds, degraded.Kind(name)) {
+		if !named.Name.Exists() || string(named.Name) != name {
 			t.Errorf("no fault is named %s", name)
 		}
 	}

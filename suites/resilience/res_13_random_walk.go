@@ -48,7 +48,7 @@ var res13 = conformance.Check{
 		Impact:  "A sequence of faults can leave Vault unavailable.",
 		Fix:     "Repeat the run with the same --seed, and investigate the first fault after which Vault was not healthy.",
 	},
-	Injections: conformance.Injections{Fixed: len(walkFaults)}, // with the spare steps
+	Injections: conformance.Injections{Fixed: len(walkKinds)}, // with the spare steps
 }
 
 var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
@@ -56,9 +56,9 @@ var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext
 		return injectNamedFaults(ctx, r)
 	}
 	r.By("planning the walk")
-	walk := schedule.Walk{Kinds: kindsOf(walkFaults), Faults: int(r.Walk / walkPace), Length: r.Walk}
+	walk := schedule.Walk{Kinds: walkKinds, Faults: int(r.Walk / walkPace), Length: r.Walk}
 	// A short walk may draw only faults that this cluster does not support. It then continues with the other kinds.
-	walk.Spare = max(0, len(walkFaults)-walk.Faults)
+	walk.Spare = max(0, len(walkKinds)-walk.Faults)
 	for _, p := range conformance.Observe(r.Target.Pods(ctx)) {
 		walk.Targets = append(walk.Targets, p.Name)
 	}
@@ -73,7 +73,7 @@ var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext
 		released = time.Time{}
 		p := trial.Plan{
 			Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-				return faultForStep(ctx, s, stepState{r: r, states: states, active: active, lifetime: s.Hold + walkLifetime})
+				return faultForStep(ctx, r, s, aimAtActive(r, states, active, s.Hold+walkLifetime))
 			},
 		}
 		if s.Hold > 0 {

@@ -17,9 +17,20 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
+// stepState is the state of Vault when a step of a walk starts.
+type stepState struct {
+	r      *conformance.Case
+	states []target.PodState
+	active target.PodState
+}
+
+func (m stepState) fault(t *testing.T, s schedule.Step) (fault.Fault, error) {
+	return faultForStep(t.Context(), m.r, s, aimAtActive(m.r, m.states, m.active, time.Minute))
+}
+
 func newStepState() stepState {
 	client := fake.NewClientset(&corev1.Node{Name: "node-b"})
-	m := stepState{lifetime: time.Minute, r: &conformance.Case{
+	m := stepState{r: &conformance.Case{
 		ID: "run-1", Rand: rand.New(rand.NewPCG(1, 2)),
 		Target: &target.Target{Client: client, Container: "vault", SidecarContainer: "bootstrap", ClusterName: "gke"},
 		Faults: &fault.Env{Client: client, Namespace: "vault", Container: "vault"},
@@ -47,19 +58,19 @@ func newStepState() stepState {
 
 // Every kind that a walk can plan must produce a fault that reports the same kind.
 func TestEveryWalkFaultCanBeCreated(t *testing.T) {
-	for _, c := range walkFaults {
+	for _, c := range walkKinds {
 		m := newStepState()
 		m.r.Power = powers{}
-		f, err := faultForStep(t.Context(), schedule.Step{Kind: c.kind, Target: "vault-1"}, m)
+		f, err := m.fault(t, schedule.Step{Kind: c.Name, Target: "vault-1"})
 		if err != nil {
-			t.Errorf("%s: %v", c.kind, err)
+			t.Errorf("%s: %v", c.Name, err)
 			continue
 		}
-		if f.Kind() != c.kind {
-			t.Errorf("%s calls itself %s", c.kind, f.Kind())
+		if f.Kind() != c.Name {
+			t.Errorf("%s calls itself %s", c.Name, f.Kind())
 		}
 		if !strings.Contains(f.Target(), "vault-1") && f.Target() != "node-b" && f.Target() != "b" {
-			t.Errorf("%s hits %s, want vault-1, which was drawn", c.kind, f.Target())
+			t.Errorf("%s hits %s, want vault-1, which was drawn", c.Name, f.Target())
 		}
 	}
 }
@@ -68,7 +79,7 @@ func TestEveryWalkFaultCanBeCreated(t *testing.T) {
 type powers struct{ fault.NodePower }
 
 func TestPartitionInFailoverTakesASurvivor(t *testing.T) {
-	f, err := faultForStep(t.Context(), schedule.Step{Kind: "partition-in-failover", Target: "vault-0"}, newStepState())
+	f, err := newStepState().fault(t, schedule.Step{Kind: "partition-in-failover", Target: "vault-0"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,13 +90,13 @@ func TestPartitionInFailoverTakesASurvivor(t *testing.T) {
 }
 
 func TestWalkSkipsUnavailableFaults(t *testing.T) {
-	if _, err := faultForStep(t.Context(), schedule.Step{Kind: "node-power-off", Target: "vault-1"}, newStepState()); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "--kind-cluster") {
+	if _, err := newStepState().fault(t, schedule.Step{Kind: "node-power-off", Target: "vault-1"}); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "--kind-cluster") {
 		t.Errorf("without node power control: %v, want ErrUnavailable", err)
 	}
 	for name, s := range map[string]schedule.Step{
 		"a pod that is gone": {Kind: "pod-delete", Target: "vault-9"}, "an unknown kind": {Kind: "flood", Target: "vault-1"},
 	} {
-		if _, err := faultForStep(t.Context(), s, newStepState()); err == nil || errors.Is(err, fault.ErrUnavailable) {
+		if _, err := newStepState().fault(t, s); err == nil || errors.Is(err, fault.ErrUnavailable) {
 			t.Errorf("%s: %v, want the walk to end", name, err)
 		}
 	}
@@ -93,14 +104,14 @@ func TestWalkSkipsUnavailableFaults(t *testing.T) {
 
 func TestSlowDiskTargetsTheDataVolume(t *testing.T) {
 	m := newStepState()
-	f, err := faultForStep(t.Context(), schedule.Step{Kind: "slow-disk", Target: "vault-1"}, m)
+	f, err := m.fault(t, schedule.Step{Kind: "slow-disk", Target: "vault-1"})
 	if err != nil || f.Target() != "vault-1 (/vault/data)" {
 		t.Errorf("slow is %v (%v), want the disk of /vault/data", f, err)
 	}
 	for i := range m.states {
 		m.states[i].Pod.Spec.Volumes = nil // in memory, or on the node
 	}
-	if _, err := faultForStep(t.Context(), schedule.Step{Kind: "slow-disk", Target: "vault-1"}, m); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "no PVC volume named data") {
+	if _, err := m.fault(t, schedule.Step{Kind: "slow-disk", Target: "vault-1"}); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "no PVC volume named data") {
 		t.Errorf("without a volume: %v, want ErrUnavailable that reports it", err)
 	}
 }
@@ -116,7 +127,7 @@ func TestSkipReasonsAreDeduplicated(t *testing.T) {
 
 func TestTheWalkOfTheRunCanBePlanned(t *testing.T) {
 	for _, length := range []time.Duration{time.Minute, 10 * time.Minute, 8 * time.Hour} {
-		w := schedule.Walk{Kinds: kindsOf(walkFaults), Targets: []string{"vault-0"}, Faults: int(length / walkPace), Length: length}
+		w := schedule.Walk{Kinds: walkKinds, Targets: []string{"vault-0"}, Faults: int(length / walkPace), Length: length}
 		steps, err := w.Plan(rand.New(rand.NewPCG(1, 2)))
 		if err != nil || len(steps) != int(length/time.Minute) {
 			t.Errorf("a walk of %s has %d steps (%v), want one a minute", length, len(steps), err)

@@ -10,10 +10,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/fault/schedule"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 )
 
 // Raft's heartbeats bypass the disk and the API port, and tolerate lost packets. A degraded pod therefore stays the
@@ -44,19 +43,21 @@ var res17 = conformance.Check{
 			"vault.raft.commitTime and on a probe that writes through the Service, and then kill the active Vault " +
 			"with SIGKILL: a step-down can hang on a stalled disk.",
 	},
-	Injections: conformance.Injections{Fixed: len(degraded.Kinds)},
+	Injections: conformance.Injections{Fixed: len(degradations)},
 }
+
+var degradations = catalog.Of("RES-17")
 
 var degradedLeader = conformance.Cause{ID: "degraded-pod-stays-active"}
 
 var _ = conformance.Assert(res17, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	var steps []schedule.Step
-	for i, kind := range degraded.Kinds {
+	for i, kind := range degradations {
 		steps = append(steps, schedule.Step{N: i + 1, Kind: string(kind), Target: "the active pod"})
 	}
 	r.By("degrading the active pod under load, in %d ways", len(steps))
 	followed, err := trial.Follow(ctx, r, steps,
-		func(s schedule.Step) trial.Plan { return degradeActive(r, degraded.Kind(s.Kind)) },
+		func(s schedule.Step) trial.Plan { return degradeActive(r, catalog.Name(s.Kind)) },
 		func(_ schedule.Step, res trial.Result) error { return evaluateDegraded(r, res) })
 	if err != nil {
 		return err
@@ -70,12 +71,10 @@ var _ = conformance.Assert(res17, conformance.Chaos, func(ctx ginkgo.SpecContext
 
 // degradeActive holds a fault until another pod serves the clients, or twice as long as RES-11 freezes a pod. A few
 // seconds without a failed request are not enough, because packet loss also has those.
-func degradeActive(r *conformance.Case, kind degraded.Kind) trial.Plan {
+func degradeActive(r *conformance.Case, kind catalog.Name) trial.Plan {
 	hold := 2*freezeDuration(r.Traits) + r.RoutingDelay
 	return trial.Plan{
-		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
-			return kind.Of(r.Faults, r.Target, active.Pod, hold+trial.Overtime(r)+stopMargin)
-		},
+		Make: atActive(r, kind, hold+trial.Overtime(r)+stopMargin),
 		Hold: func(ctx context.Context, injected trial.ActiveFault) error {
 			return trial.FlowUntilBypassed(ctx, r, injected, injected.At.Add(hold))
 		},

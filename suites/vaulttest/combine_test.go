@@ -171,7 +171,7 @@ func TestTheDocumentationOfFaultListsEveryFault(t *testing.T) {
 		source += string(text)
 	}
 	doc := regexp.MustCompile(`(?m)(^//.*\n)+type Fault `).FindString(source)
-	declaration := regexp.MustCompile(`(?m)^(?:func |\t)([A-Z]\w+)(?:\(now faulttest.State\)|.*\) Fault \{| = degradeActive)`)
+	declaration := regexp.MustCompile(`(?m)^(?:func |\t)([A-Z]\w+)(?:\(now faulttest.State\)|.*\) Fault \{| = onActive)`)
 	faults := declaration.FindAllStringSubmatch(source, -1)
 	g.Expect(len(faults)).To(BeNumerically(">", 20))
 	for _, f := range faults {

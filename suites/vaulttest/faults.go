@@ -16,12 +16,14 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // Fault chooses a fault for the current state of Vault. Pass one to [Vault.Inject]:
@@ -30,6 +32,7 @@ import (
 //   - Network: [PartitionActive], [LoseStandbyZone], [Unreachable].
 //   - Degradation: [StallActiveDisk], [SlowActiveDisk], [BlockActivePort], [DropActivePackets], [StarveActiveCPU].
 //   - Keys and tokens: [KeyStoreOutage], [RotateCertificate], [Tenant.RevokeTokens].
+//   - Any name of --faults: [Named].
 //   - Your Chaos Mesh object: [Chaos], [ChaosFile], [ChaosYAML].
 //   - Combinations: [Overlap], [Sequence], [Repeat].
 //
@@ -51,20 +54,34 @@ const (
 	leaseRevocation = "lease-revocation"
 )
 
+// Named returns the fault that `vaultproof failover --faults` injects for a name, such as zone-loss. It hits the active
+// pod, and reports show it by that name.
+func Named(name string) Fault {
+	named, found := conformance.NamedFaults[name]
+	if !found {
+		return refused(fmt.Errorf("unknown fault %q: choose from %s", name, strings.Join(run.FaultNames(), ", ")))
+	}
+	return onActive(named.Name)
+}
+
+func onActive(name catalog.Name) Fault {
+	return func(now faulttest.State) (fault.Fault, error) { return name.On(now, now.Active, fault.LongestDuration) }
+}
+
 // KillActive sends SIGKILL to the active Vault process.
 func KillActive(now faulttest.State) (fault.Fault, error) {
-	return &fault.ProcessKill{Env: now.Faults, Pod: now.Active.Pod.Name}, nil
+	return onActive(catalog.ProcessKill)(now)
 }
 
 // DeleteActive deletes the active pod, as a rollout does. A pod of the hardened stack then keeps forwarding requests
 // for a while, which lengthens the test.
 func DeleteActive(now faulttest.State) (fault.Fault, error) {
-	return &fault.PodDelete{Env: now.Faults, Pod: now.Active.Pod.Name}, nil
+	return onActive(catalog.PodDelete)(now)
 }
 
 // DrainActive cordons the node of the active pod, and evicts only Vault's pods from it.
 func DrainActive(now faulttest.State) (fault.Fault, error) {
-	return &fault.NodeDrain{Env: now.Faults, Node: now.Active.Pod.Spec.NodeName, Pods: now.Selector}, nil
+	return onActive(catalog.NodeDrain)(now)
 }
 
 // StepDownActive calls sys/step-down on the active pod. It requires the hardened stack or an admin token.
@@ -92,7 +109,7 @@ func StepDownActive(now faulttest.State) (fault.Fault, error) {
 // PartitionActive disconnects the Vault pods in the active pod's zone from the others, or only that pod if the other
 // zones have no majority. Clients can still reach it. It requires Chaos Mesh.
 func PartitionActive(now faulttest.State) (fault.Fault, error) {
-	partition, err := trial.CutOff(&conformance.Case{Faults: now.Faults}, now.Pods, now.Active, partitionLifetime)
+	partition, err := catalog.CutOff(now.Faults, now.Pods, now.Active, partitionLifetime)
 	if err != nil {
 		return nil, err
 	}
@@ -102,8 +119,7 @@ func PartitionActive(now faulttest.State) (fault.Fault, error) {
 // LoseStandbyZone disconnects the Vault pods in a zone without the active pod from everything. If there is no such zone,
 // it disconnects one standby. It requires Chaos Mesh.
 func LoseStandbyZone(now faulttest.State) (fault.Fault, error) {
-	isActive := func(s target.PodState) bool { return s.Pod.Name == now.Active.Pod.Name }
-	standbys := slices.DeleteFunc(slices.Clone(now.Pods), isActive)
+	standbys := standbysOf(now)
 	if len(standbys) == 0 {
 		return nil, fmt.Errorf("%w: Vault has no standby", fault.ErrUnavailable)
 	}
@@ -121,7 +137,8 @@ func LoseStandbyZone(now faulttest.State) (fault.Fault, error) {
 
 // RestartAll crashes and replaces all Vault pods at once.
 func RestartAll(now faulttest.State) (fault.Fault, error) {
-	return &fault.AllPodsDelete{Env: now.Faults, Pods: activeLast(now)}, nil
+	now.Pods = append(standbysOf(now), now.Active)
+	return onActive(catalog.AllPodsDelete)(now)
 }
 
 // RollingRestart replaces the pods one at a time, the active one last, and waits until Vault is healthy after each.
@@ -286,11 +303,10 @@ func witness(ctx context.Context, evidence string, seen func(context.Context) bo
 	return evidence, nil
 }
 
-func activeLast(now faulttest.State) (names []string) {
-	for _, s := range now.Pods {
-		if s.Pod.Name != now.Active.Pod.Name {
-			names = append(names, s.Pod.Name)
-		}
-	}
-	return append(names, now.Active.Pod.Name)
+func standbysOf(now faulttest.State) []target.PodState {
+	return slices.DeleteFunc(slices.Clone(now.Pods), func(s target.PodState) bool { return s.Pod.Name == now.Active.Pod.Name })
+}
+
+func activeLast(now faulttest.State) []string {
+	return target.PodNames(append(standbysOf(now), now.Active))
 }

@@ -33,6 +33,17 @@ func TestRestartingFaultsTakeTheActivePodLast(t *testing.T) {
 	}
 }
 
+func TestNamedTakesTheNamesOfTheFlag(t *testing.T) {
+	g, active := NewWithT(t), target.PodState{Pod: corev1.Pod{Name: "vault-1"}}
+	now := faulttest.State{Active: active, Pods: []target.PodState{active, {Pod: corev1.Pod{Name: "vault-2"}}}}
+	g.Expect(Named("process-stop")(now)).To(Equal(&fault.ProcessStop{Pod: "vault-1", Duration: fault.LongestDuration}))
+	g.Expect(refusalOf(Named("pod-delete"))).To(Succeed())
+	g.Expect(refusalOf(Named("zone"))).To(MatchError(ContainSubstring(`unknown fault "zone": choose from all-pods-delete,`)))
+	g.Expect(KillActive(now)).To(Equal(&fault.ProcessKill{Pod: "vault-1"}))
+	g.Expect(DeleteActive(now)).To(Equal(&fault.PodDelete{Pod: "vault-1"}))
+	g.Expect(RestartAll(now)).To(Equal(&fault.AllPodsDelete{Pods: []string{"vault-2", "vault-1"}}))
+}
+
 func TestUnreachableClosesPortForwards(t *testing.T) {
 	var blocked atomic.Bool
 	blocked.Store(true)

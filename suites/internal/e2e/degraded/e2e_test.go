@@ -14,10 +14,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 
@@ -31,12 +31,12 @@ var (
 // medianLimit limits the median of the trials' total outages.
 const medianLimit = 10 * time.Second
 
-var onActivePod = map[degraded.Kind]vaulttest.Fault{
-	degraded.StalledDisk: vaulttest.StallActiveDisk,
-	degraded.SlowDisk:    vaulttest.SlowActiveDisk,
-	degraded.BlockedPort: vaulttest.BlockActivePort,
-	degraded.PacketLoss:  vaulttest.DropActivePackets,
-	degraded.StarvedCPU:  vaulttest.StarveActiveCPU,
+var onActivePod = map[catalog.Name]vaulttest.Fault{
+	catalog.StalledDisk: vaulttest.StallActiveDisk,
+	catalog.SlowDisk:    vaulttest.SlowActiveDisk,
+	catalog.BlockedPort: vaulttest.BlockActivePort,
+	catalog.PacketLoss:  vaulttest.DropActivePackets,
+	catalog.StarvedCPU:  vaulttest.StarveActiveCPU,
 }
 
 func start(t *testing.T) *vaulttest.Vault {
@@ -49,7 +49,7 @@ func start(t *testing.T) *vaulttest.Vault {
 func TestDegradedActivePod(t *testing.T) {
 	NewWithT(t).Expect(*trials).To(BeNumerically(">=", 1), "--trials")
 	vault := start(t)
-	for _, kind := range degraded.Kinds {
+	for _, kind := range catalog.Of("RES-17") {
 		t.Run(string(kind), func(t *testing.T) {
 			g := NewWithT(t)
 			var outages []time.Duration
@@ -115,5 +115,5 @@ func TestCheckFailsWithTheSettingOff(t *testing.T) {
 	check := expect.Check(t, got, "RES-17")
 	g := NewWithT(t)
 	g.Expect(check.Status).To(Equal(report.Failed), check.Reason)
-	g.Expect(got.Faults).To(ContainElement(And(HaveField("Kind", string(degraded.StalledDisk)), HaveField("LowerBound", true))))
+	g.Expect(got.Faults).To(ContainElement(And(HaveField("Kind", string(catalog.StalledDisk)), HaveField("LowerBound", true))))
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
@@ -103,7 +103,7 @@ func TestSlowDiskWhileAStandbyIsCutOffFromRaft(t *testing.T) {
 		return &fault.PacketDrop{Env: now.Faults, Pod: both[0].Pod.Name, Port: raftPort, Duration: fault.LongestDuration}, nil
 	}
 	slowDisk := func(now faulttest.State) (fault.Fault, error) {
-		return degraded.SlowDisk.Of(now.Faults, now.Vault, now.Active.Pod, fault.LongestDuration)
+		return catalog.SlowDisk.On(now, now.Active, fault.LongestDuration)
 	}
 	injection := l.hold(measure.Overlap(cutOff, slowDisk), 15*time.Second, func() {
 		l.Eventually(l.mayEvict, "15s", "1s").WithArguments(healthy).Should(BeFalse(), "the quorum depends on "+healthy)

@@ -19,10 +19,10 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
@@ -34,8 +34,8 @@ func TestNoNeedlessFailover(t *testing.T) {
 	vault := start(t)
 	for name, f := range map[string]vaulttest.Fault{
 		"all-disks-slow":       slowAllDisks,
-		"standby-stalled-disk": onStandby(degraded.StalledDisk),
-		"standby-packet-loss":  onStandby(degraded.PacketLoss),
+		"standby-stalled-disk": onStandby(catalog.StalledDisk),
+		"standby-packet-loss":  onStandby(catalog.PacketLoss),
 		"one-broken-link":      breakLinkToStandby,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,9 +86,9 @@ func standbys(now faulttest.State, except string) []target.PodState {
 	})
 }
 
-func onStandby(kind degraded.Kind) vaulttest.Fault {
+func onStandby(kind catalog.Name) vaulttest.Fault {
 	return func(now faulttest.State) (fault.Fault, error) {
-		return kind.Of(now.Faults, now.Vault, standbys(now, "")[0].Pod, fault.LongestDuration)
+		return kind.On(now, standbys(now, "")[0], fault.LongestDuration)
 	}
 }
 
@@ -108,7 +108,7 @@ func slowAllDisks(now faulttest.State) (fault.Fault, error) {
 	var injected []fault.Injected
 	slow := func(ctx context.Context) (string, error) {
 		for _, s := range append(standbys(now, ""), now.Active) {
-			f, err := degraded.SlowDisk.Of(now.Faults, now.Vault, s.Pod, fault.LongestDuration)
+			f, err := catalog.SlowDisk.On(now, s, fault.LongestDuration)
 			if err != nil {
 				return "", err
 			}
@@ -134,7 +134,7 @@ func slowAllDisks(now faulttest.State) (fault.Fault, error) {
 		}
 		return err
 	}
-	return &fault.Func{Name: string(degraded.SlowDisk), Of: "all pods", Do: slow, Undo: restore}, nil
+	return &fault.Func{Name: string(catalog.SlowDisk), Of: "all pods", Do: slow, Undo: restore}, nil
 }
 
 func keyStoreAdmin(t *testing.T) secretmanager.AdminClient {
@@ -177,7 +177,7 @@ func TestStalledDiskDuringAKeyStoreOutage(t *testing.T) {
 // out for as long as either fault below lasts.
 func TestLossOfAPeerAfterAMove(t *testing.T) {
 	vault := start(t)
-	run := func(t *testing.T, kind degraded.Kind) vaulttest.Result {
+	run := func(t *testing.T, kind catalog.Name) vaulttest.Result {
 		var first string // the pod that was active
 		degrade := func(now faulttest.State) (fault.Fault, error) {
 			first = now.Active.Pod.Name
@@ -194,10 +194,10 @@ func TestLossOfAPeerAfterAMove(t *testing.T) {
 		return result
 	}
 	// A voter with a stalled disk cannot commit in time, so Vault only has to recover with the disk.
-	t.Run(string(degraded.StalledDisk), func(t *testing.T) { run(t, degraded.StalledDisk) })
+	t.Run(string(catalog.StalledDisk), func(t *testing.T) { run(t, catalog.StalledDisk) })
 	// A blocked API port does not keep the pod from voting, so clients must be served despite both faults.
-	t.Run(string(degraded.BlockedPort), func(t *testing.T) {
-		NewWithT(t).Expect(run(t, degraded.BlockedPort)).To(vaulttest.RecoverWithin(3 * medianLimit))
+	t.Run(string(catalog.BlockedPort), func(t *testing.T) {
+		NewWithT(t).Expect(run(t, catalog.BlockedPort)).To(vaulttest.RecoverWithin(3 * medianLimit))
 	})
 }
 

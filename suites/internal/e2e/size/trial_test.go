@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
@@ -125,9 +125,9 @@ func (s *subject) plan(f faultName, notCrashed func(string)) (faulttest.Choose, 
 		hold := func(ctx context.Context) error { return s.awaitService(ctx, isolated, time.Now()) }
 		return choose, []func(context.Context) error{hold}
 	case stall:
-		return s.degrade(degraded.StalledDisk)
+		return s.degrade(catalog.StalledDisk)
 	case block:
-		return s.degrade(degraded.BlockedPort)
+		return s.degrade(catalog.BlockedPort)
 	default:
 		return func(now faulttest.State) (fault.Fault, error) {
 			all := &fault.AllPodsDelete{Env: now.Faults, OnFallback: notCrashed}
@@ -140,11 +140,11 @@ func (s *subject) plan(f faultName, notCrashed func(string)) (faulttest.Choose, 
 }
 
 // degrade holds a fault of RES-17 until a successor serves the clients, or for degradedHold.
-func (s *subject) degrade(kind degraded.Kind) (faulttest.Choose, []func(context.Context) error) {
+func (s *subject) degrade(kind catalog.Name) (faulttest.Choose, []func(context.Context) error) {
 	var victim string
 	choose := func(now faulttest.State) (fault.Fault, error) {
 		victim = now.Active.Pod.Name
-		return kind.Of(now.Faults, now.Vault, now.Active.Pod, 2*failoverTimeout)
+		return kind.On(now, now.Active, 2*failoverTimeout)
 	}
 	hold := func(ctx context.Context) error {
 		held, cancel := context.WithTimeout(ctx, degradedHold)
