@@ -299,7 +299,7 @@ func (v *Vault) faultOptions() measure.Options {
 		Namespace: v.run.Namespace, File: v.run.TargetFile, ContextName: v.opts.contextName(),
 		TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv,
 		Disposable: v.kind != nil || v.run.TestNamespace != "", Yes: v.run.Yes, RestartOnlyPod: v.run.RestartOnlyPod,
-		Artifacts: v.run.Artifacts, Power: v.clients.Power,
+		Artifacts: v.run.Artifacts, Power: v.clients.Power, KeyStore: v.clients.CustodySwitch,
 		Accepted: v.run.Accepted, Prometheus: v.run.Prometheus, PrometheusTokenFile: v.run.PrometheusTokenFile, StopIf: v.run.StopIf,
 	}
 }

@@ -13,8 +13,10 @@ import (
 	appsv1apply "k8s.io/client-go/applyconfigurations/apps/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 var _, _ T = testing.TB(nil), ginkgo.FullGinkgoTInterface(nil)
@@ -79,4 +81,11 @@ func TestManualShowsTheExampleOfAnOwnImage(t *testing.T) {
 	g.Expect(strings.Count(string(example), "\n")).To(BeNumerically("<=", 40))
 	_, test, _ := strings.Cut(string(example), "\nfunc ")
 	g.Expect(os.ReadFile("../docs/library.md")).To(ContainSubstring("func " + test))
+}
+
+func TestALoadHealsTheKeyStoreAsARunDoes(t *testing.T) {
+	v := &Vault{clients: run.Clients{CustodySwitch: &secretmanager.Switch{}}}
+	if v.faultOptions().KeyStore != v.clients.CustodySwitch {
+		t.Error("the load does not get the key store's switch")
+	}
 }

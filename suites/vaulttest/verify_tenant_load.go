@@ -8,9 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
@@ -72,27 +73,19 @@ func (l *tenantLoad) Inject(
 		return i, err
 	}
 	i = measure.Injection{Kind: chosen.Kind(), Target: chosen.Target(), At: time.Now()}
-	injected, err := chosen.Inject(ctx)
-	if err != nil {
+	steps := inject.Sequence{Fault: chosen, Log: timeline.New(nil), UndoTimeout: cleanupReserve}
+	if err := steps.Start(ctx); err != nil {
 		return i, fmt.Errorf("injecting %s of %s: %w", i.Kind, i.Target, err)
 	}
-	i.Witness, err = fault.AwaitWitness(ctx, injected)
-	for _, hold := range during {
-		if err == nil {
-			err = hold(ctx)
-		}
-	}
-	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupReserve)
-	defer cancel()
-	err = errors.Join(err, injected.Recover(undo))
-	i.Recovered = time.Now()
+	errs := steps.Hold(ctx, during...)
+	i.Witness, i.Recovered = steps.Witness, time.Now()
 	i.Outages = l.Outages(i.At)
 	if l.blocks {
 		i.Outages = []Outage{{Start: i.At, End: i.Recovered}}
 	}
 	i.Outage = probe.Total(i.Outages)
 	l.injection = i
-	return i, err
+	return i, errors.Join(errs.Witness, errs.During, errs.Undo)
 }
 
 func (l *tenantLoad) Served(since time.Time) bool { return !l.blocks && l.vault.served(since) }

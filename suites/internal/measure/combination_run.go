@@ -109,7 +109,7 @@ func (r *combinationRun) chooseNext(ctx context.Context, c *combination, i, oute
 
 func (r *combinationRun) injectPart(ctx context.Context, f fault.Fault) error {
 	l := r.load
-	part := &inject.Sequence{Fault: f, Decider: l.decider, Guard: l.guard, Log: l.log, Fenced: l.traits.Fence}
+	part := &inject.Sequence{Fault: f, Decider: l.decider, Guard: l.run.Guard, Log: l.log, Fenced: l.traits.Fence}
 	alone := len(r.parts) == 1 && r.Kind() == f.Kind() // the timeline already has it as the entire fault
 	if !alone {
 		part.ID = fmt.Sprintf("%s.%d", l.nextID(), len(r.started)+1)

@@ -116,7 +116,7 @@ func TestAnOverlapContinuesWhileVaultIsDown(t *testing.T) {
 
 func TestAMistakeInAnyPartChangesNothing(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
-		l.faults, s.dataEnds = &fault.Env{}, "its data is in an emptyDir"
+		l.run.Faults, s.dataEnds = &fault.Env{}, "its data is in an emptyDir"
 		for want, choose := range map[string]faulttest.Choose{
 			"the fault is nil":         nil,
 			"fault 2 of the overlap":   Overlap(s.part("a"), nil),
@@ -256,12 +256,14 @@ func TestEvidenceShowsWhetherVaultRecovered(t *testing.T) {
 	for recovery, want := range map[time.Duration]report.Verdict{time.Second: report.VerdictPassed, time.Hour: report.NotCertified} {
 		under(t, func(t *testing.T, l *Load, s *simulated) {
 			g := NewWithT(t)
-			l.artifacts, l.id, s.recovery = t.TempDir(), "test-1", recovery
+			l.id, s.recovery = "test-1", recovery
 			_, injectErr := l.Inject(t.Context(), Sequence((&downtime{simulated: s}).choose, s.part("b")))
 			_, _ = l.Stop(t.Context())
+			artifacts := t.TempDir()
+			l.handle = &Vault{opts: Options{Artifacts: artifacts}}
 			e, err := l.Save(t.Context(), Test{Name: "TestShop/../a b", Err: injectErr, Logs: map[string]string{"shop/app": token}})
 			g.Expect(err).NotTo(HaveOccurred())
-			dir := filepath.Join(l.artifacts, "tests", "1-TestShop-a-b")
+			dir := filepath.Join(artifacts, "tests", "1-TestShop-a-b")
 			g.Expect(e.Page()).To(And(Equal(filepath.Join(dir, report.HTMLFile)), BeARegularFile()))
 			g.Expect(os.ReadFile(filepath.Join(dir, "shop-app.log"))).NotTo(ContainSubstring(token))
 			record, err := promisecheck.Read(dir)

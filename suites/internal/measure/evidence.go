@@ -59,7 +59,7 @@ func (l *Load) Save(ctx context.Context, test Test) (*Evidence, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), evidenceTimeout)
 	defer cancel()
-	dir, err := createDirectory(l.artifacts, l.id, test.Name)
+	dir, err := createDirectory(l.handle.artifacts(), l.id, test.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -68,8 +68,8 @@ func (l *Load) Save(ctx context.Context, test Test) (*Evidence, error) {
 	partErr := errors.Join(drawErr,
 		history.Save(filepath.Join(dir, history.File), l.record.ops),
 		history.SaveFinal(filepath.Join(dir, history.FinalFile), l.record.final))
-	e.report, err = l.observer.Report(ctx, dir, l.reportedFaults(e.events), &l.record.evaluation)
-	e.report.Target.Context = l.contextName
+	e.report, err = l.observer.Report(ctx, dir, l.reportedFaults(e.events), l.record.evaluation)
+	e.report.Target.Context = l.handle.opts.ContextName
 	return e.save(test, "Vault recovers from the test's fault", errors.Join(partErr, err))
 }
 
@@ -78,7 +78,7 @@ func (l *Load) Save(ctx context.Context, test Test) (*Evidence, error) {
 func (v *Vault) Save(test Test, i Injection, calls []timeline.Event) (*Evidence, error) {
 	now := time.Now()
 	id := newRunID(now)
-	dir, err := createDirectory(cmp.Or(v.opts.Artifacts, defaultArtifacts), id, test.Name)
+	dir, err := createDirectory(v.artifacts(), id, test.Name)
 	if err != nil {
 		return nil, err
 	}

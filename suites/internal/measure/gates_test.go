@@ -81,7 +81,8 @@ func TestRestartGatesApplyWithoutTheSuites(t *testing.T) {
 	}
 	vault := vaultWithoutItsSecret(t, "vault-seal")
 	faults := &fault.Env{Client: vault.Client, Namespace: vault.Namespace, Container: vault.Container}
-	l := &Load{vault: vault, faults: faults, log: timeline.New(nil)}
+	l := &Load{vault: vault, log: timeline.New(nil)}
+	l.run.Faults = faults
 	if err := l.observe(t.Context(), On(vault, Options{})); err != nil {
 		t.Fatal(err)
 	}

@@ -74,15 +74,15 @@ func (l *Load) Inject(ctx context.Context, choose faulttest.Choose, during ...fu
 	}
 	if o.Stopped != nil && o.Undo == nil {
 		t.Over()
-		fired = l.alerts.During(ctx, t.At, t.Ended)
+		fired = l.run.Alerts.During(ctx, t.At, t.Ended)
 		return i, fmt.Errorf("%s of %s was undone: %w", i.Kind, i.Target, o.Stopped)
 	}
 	if o.Undo != nil {
 		o.Undo = fmt.Errorf("cannot undo the fault: %w", o.Undo)
 	} else {
 		i.Lateness = l.clients.Lateness(t.At, o.Span.End)
-		fired = l.alerts.During(ctx, t.At, t.Ended)
-		i.Alerts, o.Stopped = fired, cmp.Or(o.Stopped, l.alerts.Err())
+		fired = l.run.Alerts.During(ctx, t.At, t.Ended)
+		i.Alerts, o.Stopped = fired, cmp.Or(o.Stopped, l.run.Alerts.Err())
 	}
 	l.injections = append(l.injections, i)
 	if err := errors.Join(o.Stopped, o.Witness, o.During, o.Undo, cmp.Or(o.Unhealthy, o.LoadErr, o.TrafficErr)); err != nil {
@@ -98,9 +98,9 @@ func (l *Load) newTrial(choose faulttest.Choose, during []func(context.Context) 
 		Ready: l.awaitHealthy, During: during,
 		Discarded: func(why error) { slog.Warn("choosing the fault again", "reason", why.Error()) },
 	}
-	t.Guard = l.guard
+	t.Guard = l.run.Guard
 	t.Choose = func(_ context.Context, pods []target.PodState, active target.PodState) (fault.Fault, error) {
-		now := faulttest.State{Faults: l.faults, Active: active, Pods: pods, Selector: l.selector, Vault: l.target}
+		now := faulttest.State{Faults: l.run.Faults, Active: active, Pods: pods, Selector: l.selector, Vault: l.target}
 		now.Load = pacedLoad{Load: l}
 		chosen, err := chooseFault(now, choose)
 		if err != nil {

@@ -146,7 +146,7 @@ func TestAbandonSkipsOnlyTheCleanupInVault(t *testing.T) {
 	down := errors.New("connection refused")
 	for abandon, want := range map[bool]error{false: down, true: nil} {
 		under(t, func(t *testing.T, l *Load, s *simulated) {
-			l.laterInVault(func(context.Context) error { return down })
+			s.removal = down
 			if abandon {
 				l.Abandon()
 			}

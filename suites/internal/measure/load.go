@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -17,14 +16,14 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/promisecheck"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/run/provision"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 )
 
 const (
@@ -34,12 +33,8 @@ const (
 	warmUp = time.Second
 	// longestLoad is the maximum duration of a load. Its pod exits an hour later.
 	longestLoad = 12 * time.Hour
-	// finalTimeout bounds reading back all writes after the clients have stopped.
-	finalTimeout = time.Minute
-	// lastRecoveryTimeout is how long Vault may take to become healthy after an interrupt.
-	lastRecoveryTimeout = 20 * time.Second
-	// stopTimeout bounds fetching the clients' last results.
-	stopTimeout = 30 * time.Second
+	// observerTimeout bounds the observer's last search.
+	observerTimeout = time.Minute
 	// undoTimeout bounds each cleanup step.
 	undoTimeout = 4 * time.Minute
 )
@@ -53,13 +48,13 @@ type T interface {
 
 // Load is a set of clients that continuously write to Vault and read the data back.
 type Load struct {
+	run      experiment.Experiment
 	vault    vault
 	target   *target.Target
 	traits   target.Traits
 	observer inject.Observer
 	service  string // of the active pod
 	selector labels.Selector
-	faults   *fault.Env
 	log      *timeline.Log
 	clients  clients
 	started  time.Time
@@ -67,16 +62,13 @@ type Load struct {
 	// decider is nil only for Vault.WithoutChecks.
 	decider *fault.Env
 
-	id, artifacts, contextName string // of the run
-
+	id                 string // of the run
 	handle             *Vault // outlives the load
-	guard              *inject.Guard
 	watchBetweenFaults func()
 
-	injecting  sync.Mutex  // held while there is a fault
-	ended      bool        // guarded by injecting
-	injections []Injection // guarded by injecting
-	alerts     *alerts.Watch
+	injecting  sync.Mutex     // held while there is a fault
+	ended      bool           // guarded by injecting
+	injections []Injection    // guarded by injecting
 	attempts   []report.Fault // also those whose injection failed; guarded by injecting
 	record     record         // of stop
 	stop       sync.Once
@@ -95,19 +87,20 @@ type vault interface {
 	WaitHealthy(context.Context) ([]target.PodState, error)
 }
 
-// clients is the part of probe.Prober that a load uses.
+// clients is the part of experiment.Load that a load uses.
 type clients interface {
 	inject.Load
+	experiment.Clients
 	Lateness(from, to time.Time) time.Duration
-	AppendHistory([]history.Op) []history.Op
-	Final(context.Context) (history.Final, error)
+	Stop(context.Context) error
+	Remove(context.Context) error
 }
 
 // StartLoad starts clients in their own pod. They read and write through the active Service until Stop is
 // called or the test ends. ctx limits only the startup.
 func StartLoad(ctx context.Context, t T, v *Vault) (*Load, error) {
 	l := &Load{vault: v.Target, target: v.Target, service: v.ActiveService, selector: v.Selector, log: timeline.New(nil)}
-	l.confirm = v.Confirm
+	l.handle, l.confirm, l.observer = v, v.Confirm, unchecked{l.log}
 	t.Cleanup(func() {
 		if err := l.takeDown(ctx); err != nil {
 			t.Errorf("cleaning up the load on Vault: %v", err)
@@ -124,49 +117,76 @@ func (l *Load) start(ctx context.Context, v *Vault) error {
 	if rate < lowestRate {
 		return fmt.Errorf("Options.Rate is %g: fewer than %d reads and writes per second can miss outages", rate, lowestRate)
 	}
-	r, err := begin(ctx, v)
-	if err != nil {
+	if err := l.claim(ctx, v); err != nil {
 		return err
 	}
-	l.later(r.end)
-	l.faults, l.traits = r.faults, r.traits
-	l.id, l.artifacts, l.contextName = r.id, filepath.Dir(r.dir), v.opts.ContextName
 	if err := l.observe(ctx, v); err != nil {
 		return err
 	}
-	access, err := provision.Load(ctx, v.Target, longestLoad)
-	if err != nil {
-		return err
-	}
-	l.laterInVault(access.Remove)
-	for _, what := range access.LeftOut {
-		slog.Warn("skipping part of the load", "reason", what)
-	}
-	mix := access.Mix(rate)
-	opts := access.Options
-	opts.RunID, opts.Image, opts.Log, opts.Seed = r.id, v.opts.Image, l.log, rand.Uint64()
-	opts.Mix, opts.Rate = mix, mix.Total()
-	prober, err := probe.Start(ctx, v.Config, opts)
-	if err != nil {
-		return fmt.Errorf("starting the load: %w", err)
-	}
-	l.later(func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, stopTimeout)
-		defer cancel()
-		return prober.Stop(ctx)
+	load, err := experiment.StartLoad(ctx, v.Target, experiment.LoadOptions{
+		Lifetime: longestLoad, Rate: rate, Sampling: l.observer.Sampling,
+		Configure: func(o *probe.Options) { o.RunID, o.Image, o.Seed, o.Log = l.id, v.opts.Image, rand.Uint64(), l.log },
 	})
-	l.clients = prober
-	watch, err := access.Watch(ctx, prober, l.observer.Sampling(prober))
 	if err != nil {
 		return err
 	}
-	l.later(func(context.Context) error { watch.Stop(); return nil })
-	if err := prober.Flow(ctx, warmUp); err != nil {
+	l.clients = load
+	if err := load.Flow(ctx, warmUp); err != nil {
 		return err
 	}
-	l.startGuard(ctx, v, r.claim)
+	l.startGuard(ctx, v)
 	l.started = time.Now()
 	return nil
+}
+
+// newRunID returns the ID of a load, which shows that it is not a run of the checks.
+func newRunID(now time.Time) string { return "test-" + experiment.NewID(now) }
+
+// claim locks the Vault until the load is cleaned up.
+func (l *Load) claim(ctx context.Context, v *Vault) error {
+	l.id = newRunID(time.Now())
+	artifacts, err := filepath.Abs(v.artifacts())
+	if err == nil {
+		err = l.run.Open(artifacts, l.id)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot create the directory for the fault journal (%w): set Options.Artifacts", err)
+	}
+	l.later(l.end)
+	_, err = l.run.Claim(ctx, v.Target, experiment.ClaimOptions{Power: v.opts.Power, KeyStore: v.opts.KeyStore}) // it logs what it keeps
+	if err != nil {
+		return err
+	}
+	l.traits, err = v.Traits(ctx)
+	if err != nil {
+		return fmt.Errorf("detecting Vault's storage: %w", err)
+	}
+	l.run.Protect(v.Target, l.traits, v.opts.RestartOnlyPod || v.opts.Disposable)
+	return nil
+}
+
+// end undoes everything, and deletes the journal if nothing is left.
+func (l *Load) end(ctx context.Context) error {
+	var errs []error
+	fail := func(err error) { errs = append(errs, err) }
+	l.run.End(ctx, fail, func() {
+		l.run.Alerts.Close()
+		stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout) // the undo may have used up ctx
+		defer cancel()
+		errs = append(errs, l.stopClients(stopping), l.observer.Stop(stopping))
+	})
+	return errors.Join(append(errs, l.run.RemoveJournal())...)
+}
+
+func (l *Load) stopClients(ctx context.Context) error {
+	if l.clients == nil {
+		return nil
+	}
+	err := l.clients.Stop(ctx)
+	if l.abandoned.Load() {
+		return err
+	}
+	return errors.Join(err, l.clients.Remove(ctx))
 }
 
 // later registers f to be called when the load is cleaned up.
@@ -174,16 +194,6 @@ func (l *Load) later(f func(context.Context) error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.undo = append(l.undo, f)
-}
-
-// laterInVault is later for a cleanup that requires a running Vault.
-func (l *Load) laterInVault(f func(context.Context) error) {
-	l.later(func(ctx context.Context) error {
-		if l.abandoned.Load() {
-			return nil
-		}
-		return f(ctx)
-	})
 }
 
 // Abandon makes the cleanup leave the load's token and mounts in Vault. Call it if Vault is down and will be deleted:
@@ -244,53 +254,39 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 	l.injecting.Lock()
 	defer l.injecting.Unlock()
 	l.ended = true
-	l.guard.Close()
+	l.run.Guard.Close()
 	ended := time.Now()
-	reading, cancel := context.WithTimeout(ctx, finalTimeout)
+	searching, cancel := context.WithTimeout(ctx, observerTimeout)
 	defer cancel()
 	l.observer.Sampling(nil)
 	var recording errgroup.Group // its last search overlaps with the final reads and the cleanup
 	recording.Go(func() error {
 		defer l.log.Append(timeline.Event{Kind: timeline.End})
-		return l.observer.Stop(reading)
+		return l.observer.Stop(searching)
 	})
-	final, finalErr := l.readFinal(reading)
-	if finalErr != nil {
-		finalErr = fmt.Errorf("cannot determine whether acknowledged writes were lost: %w", finalErr)
-	}
-	// Let all events reach the timeline. The final state would contradict a history without its last writes.
-	ctx = context.WithoutCancel(ctx)
-	flowErr := l.clients.Flow(ctx, probe.Lag)
+	ops, final, finalErr := experiment.LastState(ctx, l.vault, l.clients, l.run.Guard.Err() != nil)
 	result := Result{From: l.started, To: ended, Injections: slices.Clone(l.injections)}
 	result.measure(l.log.Since(l.started))
-	ops := l.clients.AppendHistory(nil)
 	if finalErr == nil {
 		result.judge(ops, final)
 	} else {
-		final.Unread = finalErr.Error()
+		finalErr = fmt.Errorf("cannot determine whether acknowledged writes were lost: %w", finalErr)
 	}
+	ctx = context.WithoutCancel(ctx)
 	cleanupErr := errors.Join(l.takeDown(ctx), recording.Wait())
-	result.Promises = l.promises(ctx, ops, final)
+	evaluation := experiment.Evaluate(ctx, l.log, l.traits, ops, &final)
+	l.record = record{ops: ops, final: final, evaluation: evaluation}
+	result.Promises = promisecheck.Promises(l.log.Events(), evaluation)
 	l.handle.keepViolations(result)
-	return result, errors.Join(finalErr, flowErr, result.enough(l.clients.Rate()), cleanupErr)
+	return result, errors.Join(finalErr, result.enough(l.clients.Rate()), cleanupErr)
 }
 
-// readFinal reads back all writes, even after an interrupt. Vault may then still be recovering, and a former leader could
-// return old data.
-func (l *Load) readFinal(ctx context.Context) (history.Final, error) {
-	if ctx.Err() == nil {
-		return l.clients.Final(ctx)
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalTimeout)
-	defer cancel()
-	recovery, cancel := context.WithTimeout(ctx, lastRecoveryTimeout)
-	defer cancel()
-	_, err := l.vault.WaitHealthy(recovery)
-	if err != nil {
-		return history.Final{}, err
-	}
-	return l.clients.Final(ctx)
+// record is the client history of a stopped load, with its evaluation.
+type record struct {
+	ops        []history.Op
+	final      history.Final
+	evaluation *promisecheck.Judgement
 }
 
 // Faults returns the environment whose journal is undone when the load stops.
-func (l *Load) Faults() *fault.Env { return l.faults }
+func (l *Load) Faults() *fault.Env { return l.run.Faults }

@@ -13,7 +13,6 @@ import (
 
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -98,34 +97,6 @@ func TestALoadThatCannotStartLeavesNothing(t *testing.T) {
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 1 || len(test.messages) > 0 {
 			t.Errorf("left are %v (%v), and the end of the test reports %q", left, err, test.messages)
 		}
-	}
-}
-
-// Anything that was not undone stays in the journal for the next run.
-func TestTheJournalStaysUntilAllIsUndone(t *testing.T) {
-	dir := t.TempDir()
-	r, err := openRun(filepath.Join(dir, "artifacts"), "test-1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cordon := fault.Ref{Kind: fault.KindCordon, Name: "node-a"}
-	if err := r.journal.Begin(cordon); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.end(t.Context()); err == nil || !strings.Contains(err.Error(), "Cordon node-a was not undone: run `vaultproof recover --context CONTEXT --artifacts "+filepath.Join(dir, "artifacts")+"`") {
-		t.Errorf("%v, want what to do about it", err)
-	}
-	if open, err := fault.OpenIn(r.path()); err != nil || len(open) != 1 {
-		t.Errorf("the journal has %v (%v), want the cordon", open, err)
-	}
-	if r.journal, err = fault.OpenJournal(r.path(), "test-1"); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(r.journal.Done(cordon), r.end(t.Context())); err != nil {
-		t.Error(err)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("left are %v (%v)", left, err)
 	}
 }
 

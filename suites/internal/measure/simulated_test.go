@@ -16,17 +16,17 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 )
 
 var (
 	_ T       = ginkgo.FullGinkgoTInterface(nil)
 	_ T       = (*testing.T)(nil)
 	_ vault   = (*target.Target)(nil)
-	_ clients = (*probe.Prober)(nil)
+	_ clients = (*experiment.Load)(nil)
 )
 
 // simulated is a Vault with clients in a synctest bubble. It is unavailable during a fault and for the recovery time
@@ -38,6 +38,7 @@ type simulated struct {
 	unsealer error
 	dataEnds string // why its data is lost with its pod
 	lose     bool   // lose one acknowledged write
+	removal  error  // of the load from Vault
 	ended    bool   // the clients have stopped
 
 	seen time.Time   // up to when the clients' operations are in the log
@@ -89,6 +90,12 @@ func (s *simulated) Pods(context.Context) ([]corev1.Pod, error) {
 func (s *simulated) DataLossReason(context.Context, target.Traits, []corev1.Pod) (string, error) {
 	return s.dataEnds, nil
 }
+
+func (s *simulated) Expires() time.Time { return time.Now().Add(time.Hour) }
+
+func (s *simulated) Stop(ctx context.Context) error { return s.note("stopped")(ctx) }
+
+func (s *simulated) Remove(context.Context) error { return s.removal }
 
 func (s *simulated) note(what string) func(context.Context) error {
 	return func(context.Context) error { s.did = append(s.did, what); return nil }
@@ -164,7 +171,7 @@ func under(t *testing.T, f func(t *testing.T, l *Load, s *simulated)) {
 		s := &simulated{log: timeline.New(nil), rate: defaultRate, recovery: 2 * time.Second, seen: time.Now()}
 		l := &Load{vault: s, clients: s, log: s.log, observer: unchecked{s.log}, started: time.Now()}
 		l.later(s.note("released"))
-		l.later(s.note("stopped"))
+		l.later(l.stopClients)
 		f(t, l, s)
 	})
 }

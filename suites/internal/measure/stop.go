@@ -11,32 +11,24 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
-	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 )
 
 // startGuard evaluates the stop conditions until the load is cleaned up.
-func (l *Load) startGuard(ctx context.Context, v *Vault, claim *fault.Claim) {
-	l.handle = v
-	l.alerts = alerts.Start(ctx, alerts.Server{Address: v.opts.Prometheus, TokenFile: v.opts.PrometheusTokenFile}, v.opts.StopIf)
-	opts := inject.GuardOptions{Vault: v.Target, Env: l.faults, Claim: claim, Log: l.log, StopIf: l.alerts.Err}
+func (l *Load) startGuard(ctx context.Context, v *Vault) {
+	prometheus := alerts.Server{Address: v.opts.Prometheus, TokenFile: v.opts.PrometheusTokenFile}
+	opts := experiment.GuardOptions{Log: l.log, Prometheus: prometheus, StopIf: v.opts.StopIf, OnStop: v.keep}
 	if !v.opts.Disposable {
 		opts.Promises = &inject.Promises{History: func() []history.Op { return l.clients.AppendHistory(nil) }}
 	}
-	opts.OnStop = func(stop *inject.Stop) {
-		v.keep(stop)
-		if stop.Condition != inject.Violated { // Vault is not to blame for the consequences of a second failure
-			l.log.Append(timeline.Event{Kind: timeline.End, Value: "stopped early"})
-		}
-	}
-	l.guard = inject.StartGuard(ctx, opts)
-	l.watchBetweenFaults = l.guard.AllowDeletions() // a test may start a load to observe its own restarts
-	l.later(func(context.Context) error { l.guard.Close(); l.alerts.Close(); return nil })
+	l.run.StartGuard(ctx, v.Target, opts)
+	l.watchBetweenFaults = l.run.Guard.AllowDeletions() // a test may start a load to observe its own restarts
 }
 
 // AwaitQuiet waits for the alerts that the next fault is expected to cause, if they are still pending or firing.
 func (l *Load) AwaitQuiet(ctx context.Context, expected []alerts.Selector) {
-	l.alerts.AwaitQuiet(ctx, expected, func(step string) { slog.Info(step) })
+	l.run.Alerts.AwaitQuiet(ctx, expected, func(step string) { slog.Info(step) })
 }
 
 // keep makes a stop apply to the later loads on this Vault. Each load looks for a halt itself, so that it can be lifted.
@@ -75,8 +67,8 @@ func (v *Vault) permitFault() error {
 // deletion of a pod that was not announced is a stop condition.
 func (l *Load) Replacing(ctx context.Context, pod string) (done func(), err error) {
 	l.watchBetweenFaults()
-	return l.guard.Begin(ctx, &fault.PodDelete{Pod: pod})
+	return l.run.Guard.Begin(ctx, &fault.PodDelete{Pod: pod})
 }
 
 // Stopped returns an error that wraps fault.ErrStopped if a stop condition has been met.
-func (l *Load) Stopped() error { return l.guard.Err() }
+func (l *Load) Stopped() error { return l.run.Guard.Err() }

@@ -36,6 +36,8 @@ type Options struct {
 	// Power powers nodes off and on, which the Kubernetes API cannot do. It is required to undo a
 	// fault.PowerOff.
 	Power fault.NodePower
+	// KeyStore, if set, ends the key store faults that a killed run left behind.
+	KeyStore fault.CustodySwitch
 	// Disposable declares that the Vault was created for this test. Faults then continue after it has lost writes or was
 	// not unsealed in time, and a stop condition ends only the current load.
 	Disposable bool
@@ -65,6 +67,9 @@ type Vault struct {
 		kept     atomic.Pointer[inject.Stop]
 	}
 }
+
+// artifacts defaults to the directory in which the vaultproof command looks for journals.
+func (v *Vault) artifacts() string { return cmp.Or(v.opts.Artifacts, "artifacts") }
 
 // WithoutChecks returns the Vault without the restart preconditions, and with only the promise about writes. Use it if you
 // verify each restart yourself, as an upgrade does. The faults of package fault still refuse to apply a pending change,

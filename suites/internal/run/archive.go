@@ -2,8 +2,6 @@ package run
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -140,13 +138,6 @@ func (a *archive) trend(r *report.Report) *report.Trend {
 		trend.Enforced = a.plan.opts.FailOnSlowdown
 	}
 	return trend
-}
-
-// runID returns the UTC time with a random suffix. The ID is sortable, unique and a valid label value.
-func runID(now time.Time) string {
-	var tail [2]byte
-	_, _ = rand.Read(tail[:]) // never fails
-	return now.UTC().Format("20060102t150405") + "-" + hex.EncodeToString(tail[:])
 }
 
 // certifyImages writes the evidence file, if one was requested.

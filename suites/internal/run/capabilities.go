@@ -69,10 +69,10 @@ func (in *inspector) detectCapabilities(ctx context.Context) (err error) {
 	if !in.plan.onKind {
 		in.plan.lacking[conformance.KindCluster] = needsKind
 	}
-	why, err := withoutChaosMesh(ctx, in.vault.target, in.vault.faults)
+	why, err := withoutChaosMesh(ctx, in.vault.target, in.vault.Faults)
 	if why != "" {
 		in.plan.lacking[conformance.ChaosMesh] = "this fault requires Chaos Mesh, and " + why
-		in.vault.faults.WithoutChaosMesh = true
+		in.vault.Faults.WithoutChaosMesh = true
 	}
 	return err
 }

@@ -27,11 +27,11 @@ func (ck *checker) newCase(check conformance.Check, later func(func(context.Cont
 		noise = 0
 	}
 	r := &conformance.Case{
-		Check: check, Target: vault.target, Traits: pl.traits, Faults: vault.faults, Guard: vault.stops,
+		Check: check, Target: vault.target, Traits: pl.traits, Faults: vault.Faults, Guard: vault.Guard,
 		ID: vault.runID, Dir: ck.recorder.dir, Log: ck.recorder.log,
 		Rand:   rand.New(rand.NewPCG(uint64(pl.seed), h.Sum64())),
 		Trials: cmp.Or(opts.Trials, check.Trials, 1), Walk: opts.Walk,
-		GameDay: opts.GameDay, Alerts: vault.alerts,
+		GameDay: opts.GameDay, Alerts: vault.Alerts,
 		Budget: budget.P95, MedianBudget: budget.Median, Unsure: budget.Unsure, Noise: noise, RoutingDelay: pl.budgets.routing,
 		CustodySwitch: vault.clients.CustodySwitch, Power: vault.clients.Power, Tenants: opts.Tenants, Sandbox: opts.Sandbox,
 		ProberImage: probe.ChooseImage(vault.proberImage(opts), nil), Registry: opts.Registry,

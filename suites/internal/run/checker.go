@@ -136,7 +136,7 @@ func (ck *checker) evaluate(ctx ginkgo.SpecContext, c registered, prepare prepar
 		return ck.vault.afterStop(c, r, ck.plan.skipIfUnsupported(c.Check.ID, c.Body(checkCtx, r)))
 	})
 	status, _ := outcome.Of(err)
-	explained := ck.vault.stops.Err() != nil && (status == report.Skipped || errors.Is(err, fault.ErrStopped))
+	explained := ck.vault.Guard.Err() != nil && (status == report.Skipped || errors.Is(err, fault.ErrStopped))
 	if err != nil && checkCtx.Err() != nil && !explained {
 		err = r.Inconclusive("the check was stopped after %s (%w): %w", time.Since(started).Round(time.Second), context.Cause(checkCtx), err)
 	}

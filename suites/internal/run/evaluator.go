@@ -19,7 +19,7 @@ func NewEvaluator(ctx context.Context, t *target.Target, opts conformance.Option
 	plan := plannerOutsideRun(opts, target.Traits{})
 	plan.audit = t.ReadsOnly() || opts.Profile == auditProfile
 	rec := newRecorder(plan, newSubject("", t, clients), newResults(nil), timeline.New(nil), "")
-	rn := newRunner(rec, &archive{plan: plan, started: rec.started}, nil)
+	rn := newRunner(rec, &archive{plan: plan, started: rec.started})
 	if t.ReadsOnly() {
 		err = rn.setUpAudit(ctx)
 	} else {

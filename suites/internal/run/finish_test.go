@@ -44,8 +44,8 @@ func TestFinishRevertsRemainingFaults(t *testing.T) {
 			Name: "n", Annotations: map[string]string{"vaultproof.dev/cordon": "vaultproof run r"},
 			Spec: corev1.NodeSpec{Unschedulable: true},
 		})
-		s.vault.faults = &fault.Env{Client: client, Namespace: "vault", RunID: "r", Journal: s.changes.journal}
-		if err := s.changes.journal.Begin(test.left); err != nil {
+		s.vault.Faults = &fault.Env{Client: client, Namespace: "vault", RunID: "r", Journal: s.vault.Journal}
+		if err := s.vault.Journal.Begin(test.left); err != nil {
 			t.Fatal(err)
 		}
 		if verdict, err := s.finish(t.Context()); err != nil || verdict != test.verdict {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
+	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -103,7 +104,7 @@ func (pl *planner) untimedOf(c conformance.Check) conformance.Untimed {
 	switch {
 	case !pl.runsGameDay(c.ID):
 		return c.Untimed
-	case slices.Contains(pl.opts.GameDay.Faults, "node-drain"):
+	case slices.Contains(pl.opts.GameDay.Faults, string(catalog.NodeDrain)):
 		return conformance.CordonedNode
 	}
 	return 0
@@ -120,14 +121,14 @@ func describeGameDay(day conformance.GameDay) string {
 
 // addAlerts ends the watch of Prometheus, and gives each fault its alerts.
 func (rn *runner) addAlerts(ctx context.Context, faults []report.Fault) {
-	defer rn.vault.alerts.Close()
+	defer rn.vault.Alerts.Close()
 	for i, f := range faults {
 		end := f.RecoveredAt
 		if end.IsZero() {
 			end = time.Now()
 		}
 		if !f.InjectedAt.IsZero() {
-			faults[i].Alerts = rn.vault.alerts.During(ctx, f.InjectedAt, end)
+			faults[i].Alerts = rn.vault.Alerts.During(ctx, f.InjectedAt, end)
 		}
 	}
 }

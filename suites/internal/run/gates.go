@@ -61,10 +61,10 @@ func harmlessTo(g conformance.Gate, next registered) bool {
 
 // faultsFor returns the Env of a check, whose gates depend on what the check disrupts.
 func (g *gates) faultsFor(next registered) *fault.Env {
-	if g.vault.faults == nil {
+	if g.vault.Faults == nil {
 		return nil
 	}
-	env := *g.vault.faults
+	env := *g.vault.Faults
 	env.Gates = func(ctx context.Context, scope fault.GateScope) error { return g.decide(ctx, next, scope) }
 	return &env
 }
@@ -76,7 +76,7 @@ func (g *gates) restartBlocked(next registered) error {
 		return nil
 	}
 	ctx := g.checker.runContext()
-	if g.vault.faults == nil || g.vault.target == nil { // the run has no cluster
+	if g.vault.Faults == nil || g.vault.target == nil { // the run has no cluster
 		return g.decide(ctx, next, fault.GateScope{ObjectsOnly: true})
 	}
 	pods, err := g.vault.target.Pods(ctx)
@@ -95,7 +95,7 @@ func (in *inspector) refusalNote(ctx context.Context, p Plan) string {
 	if len(p.Disruptions) == 0 {
 		return ""
 	}
-	env := *in.vault.faults
+	env := *in.vault.Faults
 	env.RestartOnlyPod = true // the plan has left out the checks that lack this consent
 	env.Gates = gatesOutsideRun(checkerOutsideRun(in.vault.target, target.Traits{}, in.results.accepted), nil).gatesOfFault
 	pods, err := in.vault.target.Pods(ctx)

@@ -32,7 +32,7 @@ func TestPendingUpgradeBlocksEveryDisruption(t *testing.T) {
 		return true, nil, errors.New("no dry run")
 	})
 	s := newTestRun(t)
-	s.vault.faults = &fault.Env{Client: client, Container: "vault"}
+	s.vault.Faults = &fault.Env{Client: client, Container: "vault"}
 	s.vault.target = &target.Target{Client: client, Namespace: "vault", Container: "vault", Selector: labels.Everything()}
 	s.results.store(report.Check{ID: "OPS-18", Status: report.Inconclusive, Denied: true})
 	s.results.accepted = []report.Acceptance{{Check: "OPS-18", Until: "2999-01-01"}}

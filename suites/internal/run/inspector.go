@@ -9,23 +9,21 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
-	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 	"github.com/vaultproof/vaultproof/suites/internal/run/provision"
 )
 
 // subject is the Vault under test. The setup adds what it discovers, so that even a failed one has a report.
 type subject struct {
+	experiment.Experiment
+
 	runID         string // labels every object that the run creates
 	clients       Clients
 	target        *target.Target // nil until it is found
 	about         report.Target
-	faults        *fault.Env
-	stops         *inject.Guard  // nil if the run disrupts nothing
-	alerts        *alerts.Watch  // nil without a Prometheus
 	ingress       *probe.Ingress // nil unless the load uses it
 	defaultProber string         // the prober image if the user specified none
 }
@@ -84,7 +82,7 @@ func (in *inspector) find(ctx context.Context, readOnly bool) error {
 // inspectWithoutLock is inspectTarget for a caller that injects no fault, and so has neither a lock nor a journal.
 func (in *inspector) inspectWithoutLock(ctx context.Context) (err error) {
 	t := in.vault.target
-	in.vault.faults, err = fault.NewEnv(t.Config, t.Namespace, t.Container, in.vault.runID, nil)
+	in.vault.Faults, err = fault.NewEnv(t.Config, t.Namespace, t.Container, in.vault.runID, nil)
 	if err != nil {
 		return err
 	}
@@ -132,10 +130,7 @@ func (in *inspector) detectTraits(ctx context.Context) (err error) {
 		return fmt.Errorf("detecting Vault's configuration: %w", err)
 	}
 	in.plan.access = accessOf(in.vault.target)
-	in.vault.faults.Target = in.vault.target
-	in.vault.faults.RestartOnlyPod = in.plan.permits(restartedOnlyPod)
-	in.vault.faults.DataElsewhere = !in.plan.traits.DataInPods()
-	in.vault.faults.NoStorageLock = !in.plan.traits.HasStorageLock()
+	in.vault.Protect(in.vault.target, in.plan.traits, in.plan.permits(restartedOnlyPod))
 	for _, trait := range in.plan.traits.List() {
 		in.vault.about.Traits = append(in.vault.about.Traits, report.Trait(trait))
 	}

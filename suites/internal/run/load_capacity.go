@@ -97,8 +97,6 @@ func fitted(limit int, try func(n int) (contention float64, err error)) (loadDiv
 	return loadDivisor, c, nil
 }
 
-func (t *traffic) Expired(by time.Time) error { return t.access.Expired(by) }
-
 // compareMachines returns the value of conformance.Traffic.Apart.
 func (t *traffic) compareMachines(ctx context.Context, namespace string) (apart bool, err error) {
 	prober, err := t.target.Client.CoreV1().Pods(namespace).Get(ctx, t.Prober.Pod(), metav1.GetOptions{})

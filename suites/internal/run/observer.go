@@ -50,7 +50,7 @@ func StartObserver(
 		return nil, err
 	}
 	vault := newSubject(faults.RunID, t, Clients{})
-	vault.faults = faults
+	vault.Faults = faults
 	ck := newChecker(newRecorder(libraryPlanner(traits), vault, newResults(accepted), log, ""))
 	ck.parallel = newParallelRunner(context.WithoutCancel(ctx), nil, nil)
 	var starting sync.WaitGroup

@@ -2,7 +2,6 @@ package run
 
 import (
 	"cmp"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -124,12 +123,6 @@ func (rs *results) remarkKept(kept []*owned.Kept) {
 	for _, k := range kept {
 		rs.remark(k.Error())
 	}
-}
-
-// leaveOut reports that a part of the load is skipped, so that it is not assumed to be evaluated.
-func (rs *results) leaveOut(what string) {
-	slog.Warn("skipping part of the load", "reason", what)
-	rs.remark("Part of the load was skipped and is not evaluated: " + what)
 }
 
 // whyNoResult returns the reason why a check has no result.

@@ -11,12 +11,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 )
 
 // leave creates the directory of an earlier run with these files, and returns its ID.
 func leave(t *testing.T, artifacts string, begun time.Time, files ...string) string {
 	t.Helper()
-	id := runID(begun)
+	id := experiment.NewID(begun)
 	if err := os.MkdirAll(filepath.Join(artifacts, id), 0o755); err != nil {
 		t.Fatal(err)
 	}

@@ -73,13 +73,20 @@ func (rn *runner) tearDown(ctx context.Context) (err error) {
 		slog.Warn("a check did not finish its cleanup", "error", err.Error())
 	}
 	rn.changes.setTenantsPaused(ctx, false) // resume the tenant cluster, so that the checks' objects can be deleted
-	rn.changes.undoFaults(ctx)
+	fail := func(err error) { rn.results.recordInfraFailure(err.Error()) }
+	kept := rn.vault.End(ctx, fail, func() { err = rn.cleanUp(ctx) })
+	rn.results.remarkKept(kept)
+	return errors.Join(err, rn.recorder.log.Close())
+}
+
+// cleanUp is the part of tearDown that needs the lock, and a Vault without faults.
+func (rn *runner) cleanUp(ctx context.Context) error {
 	if rn.changes.stopUnsealing != nil {
 		rn.changes.stopUnsealing(ctx)
 	}
 	rn.recorder.endRecord(ctx)
 	_, interrupted := rn.results.state()
-	if interrupted || rn.vault.stops.Stopped() != nil {
+	if interrupted || rn.vault.Guard.Stopped() != nil {
 		rn.load.evaluateHistory(ctx)
 	}
 	if err := rn.checker.shared.Clear(ctx); err != nil {
@@ -88,15 +95,14 @@ func (rn *runner) tearDown(ctx context.Context) (err error) {
 	if err := rn.load.stopTraffic(ctx); err != nil {
 		slog.Warn("cannot stop and clean up the load", "error", err.Error())
 	}
-	if rn.vault.target != nil {
-		rn.inspector.compareImages(ctx)
-		err = rn.recorder.bundle(ctx, rn.ginkgo.Bytes())
-		if err != nil {
-			err = fmt.Errorf("collecting the diagnostics bundle: %w", err)
-		}
+	if rn.vault.target == nil {
+		return nil
 	}
-	rn.changes.release(ctx)
-	return errors.Join(err, rn.recorder.log.Close(), rn.changes.journal.Close())
+	rn.inspector.compareImages(ctx)
+	if err := rn.recorder.bundle(ctx, rn.ginkgo.Bytes()); err != nil {
+		return fmt.Errorf("collecting the diagnostics bundle: %w", err)
+	}
+	return nil
 }
 
 // finishTimeout limits the work after the last check: stopping running checks, removing shared fixtures and the

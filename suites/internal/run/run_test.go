@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 )
 
 func good() conformance.Check {
@@ -397,7 +398,7 @@ func TestSeed(t *testing.T) {
 func TestFlowEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := (&traffic{}).Flow(ctx, time.Hour); !errors.Is(err, context.Canceled) {
+	if err := (&traffic{Load: &experiment.Load{}}).Flow(ctx, time.Hour); !errors.Is(err, context.Canceled) {
 		t.Errorf("Flow returned %v, want context.Canceled", err)
 	}
 }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
-	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 )
 
@@ -45,12 +45,12 @@ type runner struct {
 	bundleErr  error
 }
 
-func newRunner(rec *recorder, past *archive, journal *fault.Journal) *runner {
+func newRunner(rec *recorder, past *archive) *runner {
 	ck := newChecker(rec)
 	g := newGates(ck)
 	return &runner{
 		core: rec.core, inspector: &inspector{core: rec.core}, recorder: rec, archive: past,
-		changes: &changes{core: rec.core, recorder: rec, journal: journal}, load: &load{core: rec.core, recorder: rec},
+		changes: &changes{core: rec.core, recorder: rec}, load: &load{core: rec.core, recorder: rec},
 		checker: ck, gates: g, monitors: newMonitors(ck), reporter: newReporter(g),
 	}
 }
@@ -72,23 +72,18 @@ func openRun(opts conformance.Options, clients Clients) (*runner, error) {
 	if err := past.dropOld(); err != nil {
 		slog.Warn("cannot delete old runs", "reason", err.Error())
 	}
-	id := runID(started)
-	dir := filepath.Join(opts.Artifacts, id)
+	vault := newSubject(experiment.NewID(started), nil, clients)
 	const unwritable = "cannot write to the artifacts directory (%w): free disk space, or choose another directory with --artifacts"
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := vault.Open(opts.Artifacts, vault.runID); err != nil {
 		return nil, fmt.Errorf(unwritable, err)
 	}
-	file, err := os.OpenFile(filepath.Join(dir, conformance.TimelineFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	file, err := os.OpenFile(filepath.Join(vault.Dir(), conformance.TimelineFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf(unwritable, err)
 	}
-	journal, err := fault.OpenJournal(filepath.Join(dir, fault.JournalFile), id)
-	if err != nil {
-		return nil, err
-	}
-	rec := newRecorder(plan, newSubject(id, nil, clients), newResults(files.accepted), timeline.New(file), dir)
+	rec := newRecorder(plan, vault, newResults(files.accepted), timeline.New(file), vault.Dir())
 	rec.started = started
-	return newRunner(rec, past, journal), nil
+	return newRunner(rec, past), nil
 }
 
 // runInSpec runs the check of the current spec, or waits for it if it runs concurrently. The caller runs undo.
@@ -144,8 +139,8 @@ func (rn *runner) prepareCheck(ctx context.Context, c registered, r *conformance
 		r.Traffic = traffic
 	}
 	if c.Custom && c.MayDisrupt() { // it may delete any pod with its own client, and relies on --unseal
-		done, err := rn.vault.faults.RecordAnyDeletions(ctx, specTimeout(c))
-		forbid := rn.vault.stops.AllowDeletions()
+		done, err := rn.vault.Faults.RecordAnyDeletions(ctx, specTimeout(c))
+		forbid := rn.vault.Guard.AllowDeletions()
 		r.DeferCleanup(func(context.Context) error { forbid(); return done() })
 		if err != nil {
 			return r.Inconclusive("%w", err)

@@ -44,8 +44,9 @@ func (g given) runner() *runner {
 		plan.access = accessOf(g.target)
 	}
 	rec := newRecorder(plan, newSubject(g.runID, g.target, g.clients), newResults(g.accepted), cmp.Or(g.log, timeline.New(nil)), g.dir)
+	rec.vault.Journal = g.journal
 	rec.started, rec.results.interrupted = g.started, g.interrupted
-	return newRunner(rec, &archive{plan: plan, started: g.started, inputs: inputs{baseline: g.baseline}}, g.journal)
+	return newRunner(rec, &archive{plan: plan, started: g.started, inputs: inputs{baseline: g.baseline}})
 }
 
 var checkID = regexp.MustCompile(`^[A-Z]{3,4}-[0-9]{2}$`)

@@ -13,10 +13,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
-	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 )
 
 // otherPodFailed is the finding of the check during whose fault another pod crashed or sealed.
@@ -44,16 +43,14 @@ func (rn *runner) startGuard(ctx context.Context) error {
 	if len(rn.plan.preview().Disruptions) == 0 {
 		return nil
 	}
-	rn.vault.alerts = alerts.Start(ctx, prometheusOf(rn.plan.opts), rn.plan.opts.StopIf)
-	opts := inject.GuardOptions{
-		Vault: rn.vault.target, Env: rn.vault.faults, Claim: rn.changes.claim, Log: rn.recorder.log, OnStop: rn.recorder.onStop,
-		StopIf: rn.vault.alerts.Err,
+	opts := experiment.GuardOptions{
+		Log: rn.recorder.log, Prometheus: prometheusOf(rn.plan.opts), StopIf: rn.plan.opts.StopIf, OnStop: rn.recorder.onStop,
 	}
 	if !rn.plan.testVault {
 		opts.Promises = &inject.Promises{History: rn.recorder.operations, Accepted: rn.checker.acceptsViolations}
 	}
-	rn.vault.stops = inject.StartGuard(ctx, opts)
-	err := rn.vault.stops.Check(ctx)
+	rn.vault.StartGuard(ctx, rn.vault.target, opts)
+	err := rn.vault.Guard.Check(ctx)
 	if err == nil {
 		fmt.Fprintln(rn.plan.opts.Out, bounded.Printable(fault.HaltNote(rn.vault.target)))
 	}
@@ -73,16 +70,14 @@ func (ck *checker) acceptsViolations(p report.Promise) bool {
 // onStop ends the run, except after a violation, when the last checks still evaluate the record.
 func (rec *recorder) onStop(stop *inject.Stop) {
 	slog.Warn(rec.results.secrets.redact(stop.Error()))
-	if stop.Condition == inject.Violated {
-		return
+	if stop.Condition != inject.Violated {
+		rec.results.change(func() { rec.results.interrupted = stop.Error() })
 	}
-	rec.note(timeline.End, "", "stopped early") // Vault is not to blame for the consequences of a second failure
-	rec.results.change(func() { rec.results.interrupted = stop.Error() })
 }
 
 // stoppedEarly reports whether a stop condition has ended the run.
 func (v *subject) stoppedEarly() bool {
-	stop := v.stops.Stopped()
+	stop := v.Guard.Stopped()
 	return stop != nil && stop.Condition != inject.Violated
 }
 
@@ -91,7 +86,7 @@ func (v *subject) stopBlocks(ctx context.Context, next registered) error {
 	if !next.MayDisrupt() {
 		return nil
 	}
-	err := v.stops.Check(ctx)
+	err := v.Guard.Check(ctx)
 	if errors.Is(err, fault.ErrStopped) {
 		return outcome.Skipped{Reason: err.Error()}
 	} else if err != nil {
@@ -103,9 +98,9 @@ func (v *subject) stopBlocks(ctx context.Context, next registered) error {
 // untilStop returns the context for a check that is about to start. A violation cancels only a disruptive check.
 func (v *subject) untilStop(ctx ginkgo.SpecContext, c registered) (_ ginkgo.SpecContext, release func()) {
 	own, cancel := context.WithCancelCause(ctx)
-	unbind := v.stops.AfterStop(func() {
+	unbind := v.Guard.AfterStop(func() {
 		if c.MayDisrupt() || v.stoppedEarly() {
-			cancel(v.stops.Err())
+			cancel(v.Guard.Err())
 		}
 	})
 	// The context is not canceled here, because the check's cleanup and shared fixtures may still use it.
@@ -115,7 +110,7 @@ func (v *subject) untilStop(ctx ginkgo.SpecContext, c registered) (_ ginkgo.Spec
 // afterStop returns the result of a check whose body has returned err. What the check observed during a stop is no
 // evidence, unless it was recorded with Proven.
 func (v *subject) afterStop(c registered, r *conformance.Case, err error) error {
-	stop := v.stops.Stopped()
+	stop := v.Guard.Stopped()
 	switch {
 	case stop == nil, stop.Condition == inject.Violated && !c.MayDisrupt():
 		return err

@@ -88,7 +88,7 @@ func TestVerdictAfterAStop(t *testing.T) {
 			u := &suite{limit: t.Context(), setUp: func(s *runner, ctx context.Context) error {
 				s.bundleOnce.Do(func() {})
 				s.recorder.note(timeline.Seal, "vault-1", "unsealed")
-				s.vault.stops = inject.StartGuard(ctx, inject.GuardOptions{
+				s.vault.Guard = inject.StartGuard(ctx, inject.GuardOptions{
 					Vault: &target.Target{Client: client, Namespace: "vault", Selector: labels.Everything()},
 					Env:   &fault.Env{}, Log: s.recorder.log, OnStop: s.recorder.onStop, Promises: &inject.Promises{History: s.recorder.operations},
 				})

@@ -93,10 +93,10 @@ func (u *suite) prepare(ctx context.Context) {
 		err = outcome.Guard(func() error { return u.setUp(s, background) })
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
-		s.vault.stops.Close()
+		s.vault.Guard.Close()
 		s.results.interrupted = "received a signal during setup"
 	} else if ctx.Err() != nil {
-		s.vault.stops.Close()
+		s.vault.Guard.Close()
 		s.results.interrupted = "timed out during setup"
 	}
 	err = cmp.Or(err, ctx.Err())
@@ -214,7 +214,7 @@ func (u *suite) finish() {
 		return
 	}
 	u.finished.Do(func() {
-		s.vault.stops.Close()
+		s.vault.Guard.Close()
 		defer u.cancel()
 		defer s.vault.target.LogOut(context.Background()) // last, because the cleanup needs the token
 		skipped := func(id string) bool { _, reached := u.reached.Load(id); return !reached }

@@ -58,7 +58,7 @@ func (ch *changes) arrangeUnsealing(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--unseal: %w", err)
 	}
-	restarts, err := ch.vault.faults.NewUnsealer(ctx, ch.vault.target, keys, file)
+	restarts, err := ch.vault.Faults.NewUnsealer(ctx, ch.vault.target, keys, file)
 	if err != nil {
 		return fmt.Errorf("--unseal: %w", err)
 	}

@@ -52,11 +52,11 @@ func TestUnsealCoversThePodsThatACustomCheckDeletes(t *testing.T) {
 			g := gomega.NewWithT(t)
 			withCatalogue(t)
 			s, client, keys := newTestRun(t), fake.NewClientset(podWith("original")), &target.KeyHolder{}
-			s.vault.faults = &fault.Env{Client: client, Namespace: "vault", Container: "vault", Journal: s.changes.journal}
+			s.vault.Faults = &fault.Env{Client: client, Namespace: "vault", Container: "vault", Journal: s.vault.Journal}
 			vault := &target.Target{
 				Config: &rest.Config{Transport: unreachablePods{}}, Client: client, Namespace: "vault", Selector: labels.Everything(),
 			}
-			g.Expect(s.vault.faults.NewUnsealer(t.Context(), vault, keys, "target.yaml")).Error().NotTo(gomega.HaveOccurred())
+			g.Expect(s.vault.Faults.NewUnsealer(t.Context(), vault, keys, "target.yaml")).Error().NotTo(gomega.HaveOccurred())
 
 			var decisions []error
 			check := good()

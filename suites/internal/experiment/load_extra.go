@@ -1,8 +1,9 @@
-package run
+package experiment
 
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"net"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 	"github.com/vaultproof/vaultproof/suites/internal/run/provision"
@@ -72,20 +74,44 @@ func dialIsDenied(ctx context.Context, dial func(context.Context) (net.Conn, err
 }
 
 // startOutside starts the load from outside the cluster. An error disables only this load.
-func (t *traffic) startOutside(ctx context.Context, runID string, seed uint64) error {
-	route, err := externalRouteTo(ctx, t.target)
+func (l *Load) startOutside(ctx context.Context) error {
+	if !l.opts.Outside {
+		return nil
+	}
+	route, err := externalRouteTo(ctx, l.target)
 	if err != nil {
 		return err
 	}
-	t.outside, err = probe.StartOutside(ctx, t.outsideOptions(route, runID, seed))
+	l.outside, err = probe.StartOutside(ctx, l.outsideOptions(route))
 	return err
 }
 
 // outsideOptions gives the load a prefix that is unique to the run, because the load assumes that its keys are new.
-func (t *traffic) outsideOptions(opts probe.OutsideOptions, runID string, seed uint64) probe.OutsideOptions {
-	opts.CA, opts.Token, opts.Mount = t.access.CA, t.access.Token, provision.Name
-	opts.Prefix, opts.Rate, opts.Seed = "outside/"+runID, outsideRate, seed
+func (l *Load) outsideOptions(opts probe.OutsideOptions) probe.OutsideOptions {
+	opts.CA, opts.Token, opts.Mount = l.CA, l.Token, provision.Name
+	opts.Prefix, opts.Rate, opts.Seed = "outside/"+l.RunID, outsideRate, l.Seed
 	return opts
+}
+
+// outsideReadTimeout limits reading the final state of the keys written from outside the cluster.
+const outsideReadTimeout = 15 * time.Second
+
+// finishOutside stops the external load and adds the final state of its keys to final. If that state cannot be read,
+// the ingress is at fault, not Vault: the operations cannot be verified, so they are omitted with a remark in the report.
+func (l *Load) finishOutside(ctx context.Context, final *history.Final) {
+	if l.outside == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, outsideReadTimeout)
+	defer cancel()
+	state, err := l.outside.Final(ctx)
+	if err != nil {
+		l.outside = nil
+		l.remark("Reads and writes from outside the cluster are not evaluated, " +
+			"because the final state of their keys could not be read: " + err.Error())
+		return
+	}
+	maps.Copy(final.Registers, state.Registers)
 }
 
 // ratePerProber is the number of operations per second that each prober of the fleet sends. It is far below the rate
@@ -96,18 +122,13 @@ const ratePerProber = 500
 // the keys must be deleted at the end of the run, and Vault deletes them one at a time.
 const fleetKeys = 200
 
-// fleetSize returns the number of probers needed for a rate.
-func fleetSize(rate int) int { return int(math.Ceil(float64(rate) / ratePerProber)) }
-
-// startExtraLoad starts the additional load of --load. It is not used to measure outages, but its writes are verified
-// with all others.
-func (t *traffic) startExtraLoad(ctx context.Context, opts probe.Options, rate int) error {
-	if rate == 0 {
+// startFleet starts the additional load of --load. It is not used to measure outages, but its writes are verified with
+// all others.
+func (l *Load) startFleet(ctx context.Context, opts probe.Options) (err error) {
+	if l.opts.ExtraRate == 0 {
 		return nil
 	}
-	opts.Rate, opts.Mix = float64(rate), probe.Mix{}
-	opts.Keys = fleetKeys
-	var err error
-	t.fleet, err = probe.StartFleet(ctx, t.target.Config, opts, fleetSize(rate))
+	opts.Rate, opts.Mix, opts.Keys = float64(l.opts.ExtraRate), probe.Mix{}, fleetKeys
+	l.fleet, err = probe.StartFleet(ctx, l.target.Config, opts, int(math.Ceil(opts.Rate/ratePerProber)))
 	return err
 }
