@@ -57,7 +57,7 @@ func (r *Case) InSandbox() bool { return r.host.InSandbox }
 // Size returns Vault's size at the start of the run, as far as it is known. The caller must not modify it.
 func (r *Case) Size() report.Size { return *cmp.Or(r.host.Size, &report.Size{}) }
 
-// UnsealsItself reports whether the run unseals restarted pods with the keys in sharesFile (--unseal).
+// UnsealsItself reports whether the run unseals restarted pods with the keys in the keys file (--unseal).
 func (r *Case) UnsealsItself() bool { return r.host.UnsealsItself }
 
 // KeepLogLine adds a line of a container's log to the evidence of the trials. The run redacts it.

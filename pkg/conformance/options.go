@@ -39,6 +39,8 @@ type VaultOptions struct {
 	TokenFile string
 	// TokenFromEnv reads the admin token from $VAULT_TOKEN, or else from ~/.vault-token.
 	TokenFromEnv bool
+	// KeysFile is a file or a directory with the unseal or recovery keys. It replaces sharesFile of the target file.
+	KeysFile string
 	// Login gets the admin token from an auth method, if no other option specifies one. A run with flags reads it from the
 	// environment.
 	Login target.Login
@@ -98,7 +100,7 @@ type ConsentOptions struct {
 	// RestartOnlyPod lets checks restart a Vault that has one pod. It is implied for a Vault that vaultproof created for
 	// testing.
 	RestartOnlyPod bool
-	// Unseal lets the run unseal restarted pods with the keys in sharesFile of the target file.
+	// Unseal lets the run unseal restarted pods with the keys in KeysFile, or in sharesFile of the target file.
 	Unseal bool
 	// TestLogins lets the run log in at each Kubernetes auth mount of this cluster, with a temporary role that grants
 	// nothing. It is implied on vaultproof's kind cluster.
@@ -132,6 +134,8 @@ type OutputOptions struct {
 	Keep int
 	// ClusterName is the name of the cluster in the report.
 	ClusterName string
+	// JUnit is the path of a copy of the run's junit.xml.
+	JUnit string
 	// Evidence is the path to which the run writes its attestation for the tested images, and Key the path of the
 	// private key that signs it. Without Key the attestation is unsigned.
 	Evidence, Key string

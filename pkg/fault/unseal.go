@@ -18,12 +18,14 @@ import (
 )
 
 // kindUnseal is the journal kind of a Vault whose restarted pods a run was unsealing. Its name is the path
-// of the target file, so that the journal contains no unseal key.
+// of the target file, or without one that of the keys file, so that the journal contains no unseal key.
 const kindUnseal = "Unseal"
 
 // unsealDetail is the detail of such an entry. Earlier releases wrote none.
 type unsealDetail struct {
 	Restarts []restart `json:"restarts,omitempty"`
+	// KeysFile is the path that replaced sharesFile of the target file.
+	KeysFile string `json:"keysFile,omitempty"`
 }
 
 // unsealTimeout is how long pods may take to start after the other faults are undone.
@@ -57,26 +59,32 @@ func unsealPods(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	if err := r.proveVault(ctx, object, command); err != nil {
 		return false, err
 	}
-	if _, err := os.Stat(ref.Name); errors.Is(err, fs.ErrNotExist) {
-		return false, &owned.Kept{Object: object, Reason: "the killed run's target file " + ref.Name + " no longer exists", Command: command}
-	}
-	file, err := target.LoadFile(ref.Name)
-	if err != nil {
-		return false, err
-	}
-	file.TokenFile, file.Custody = "", nil // unsealing needs neither, and they may be gone
-	ctx, cancel := context.WithTimeout(ctx, unsealTimeout)
-	defer cancel()
-	vault, err := target.Find(ctx, r.config, target.Options{Namespace: ref.Namespace, Settings: file, ReadOnly: true})
-	if err != nil {
-		return false, err
-	}
 	var detail unsealDetail
 	var until time.Time
 	if ref.Detail == "" {
 		until = r.endOfRun(ctx, r.entry.Run)
 	} else if err := json.Unmarshal([]byte(ref.Detail), &detail); err != nil {
 		return false, fmt.Errorf("reading the journal entry of %s: %w", ref, err)
+	}
+	for _, used := range []struct{ kind, path string }{{"keys file", detail.KeysFile}, {"target file", ref.Name}} {
+		if _, err := os.Stat(used.path); used.path != "" && errors.Is(err, fs.ErrNotExist) {
+			reason := "the killed run's " + used.kind + " " + used.path + " no longer exists"
+			return false, &owned.Kept{Object: object, Reason: reason, Command: command}
+		}
+	}
+	var file target.File
+	if ref.Name != detail.KeysFile {
+		file, err = target.LoadFile(ref.Name)
+	}
+	if err != nil {
+		return false, err
+	}
+	file.TokenFile, file.Custody = "", nil // unsealing needs neither, and they may be gone
+	ctx, cancel := context.WithTimeout(ctx, unsealTimeout)
+	defer cancel()
+	vault, err := target.Find(ctx, r.config, target.Options{Namespace: ref.Namespace, Settings: file, KeysFile: detail.KeysFile, ReadOnly: true})
+	if err != nil {
+		return false, err
 	}
 	if len(detail.Restarts) == 0 && until.IsZero() {
 		return false, keepAllSealed(ctx, vault)

@@ -36,6 +36,7 @@ type manualVault struct {
 	client     kubernetes.Interface
 	artifacts  string
 	targetFile string
+	keysFile   string
 
 	mu         sync.Mutex
 	pod        corev1.Pod

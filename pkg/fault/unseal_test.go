@@ -31,7 +31,9 @@ func (v *manualVault) startRun() *unsealingRun {
 	journal, err := OpenJournal(filepath.Join(v.artifacts, "r1", JournalFile), "r1")
 	testutil.Must(t, err)
 	t.Cleanup(func() { journal.Close() })
-	vault, err := target.Find(t.Context(), v.config, target.Options{File: v.targetFile, ReadOnly: true})
+	vault, err := target.Find(t.Context(), v.config, target.Options{
+		Namespace: "vault", File: v.targetFile, KeysFile: v.keysFile, ReadOnly: true,
+	})
 	testutil.Must(t, err)
 	run := &unsealingRun{manualVault: v, env: &Env{
 		Client: v.client, Namespace: "vault", Container: "vault", RunID: "r1", Journal: journal, RestartOnlyPod: true,
@@ -302,5 +304,20 @@ func TestACustomCheckMayReplaceThePodOfADeploymentRepeatedly(t *testing.T) {
 			t.Fatalf("before replacement %s, the records are %v", uid, u.restarts)
 		}
 		u.settle(replacement, string(uid))
+	}
+}
+
+func TestRecoverUsesTheKeysFileOfAKilledRun(t *testing.T) {
+	for name, withTargetFile := range map[string]bool{"with a target file": true, "without one": false} {
+		t.Run(name, func(t *testing.T) {
+			v := newManualVault(t, "info")
+			v.keysFile = filepath.Join(filepath.Dir(v.targetFile), "shares")
+			testutil.WriteFile(t, v.targetFile, "namespace: vault\nstatefulSet: vault\ntls: {plaintext: true}\n")
+			if !withTargetFile {
+				v.targetFile = ""
+			}
+			v.startRun().deletePod()
+			v.expect(v.recover().Kept, "")
+		})
 	}
 }

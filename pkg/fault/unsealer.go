@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -43,7 +44,7 @@ type Unsealer struct {
 }
 
 // NewUnsealer sets the callbacks of keys, and makes the faults of e record their restarts. targetFile is the absolute
-// path of the file that names the unseal keys. Call Done when no pod needs them any more.
+// path of the target file, if there is one. Call Done when no pod needs them any more.
 func (e *Env) NewUnsealer(ctx context.Context, vault *target.Target, keys *target.KeyHolder, targetFile string) (*Unsealer, error) {
 	u := newUnsealer(e, vault, keys)
 	pods, err := vault.Pods(ctx)
@@ -56,7 +57,8 @@ func (e *Env) NewUnsealer(ctx context.Context, vault *target.Target, keys *targe
 			u.managed[pods[i].UID], u.served[status.ContainerID] = true, true
 		}
 	}
-	u.ref = Ref{Kind: kindUnseal, Namespace: vault.Namespace, Name: targetFile, Detail: detailOf(unsealDetail{})}
+	detail := unsealDetail{KeysFile: vault.KeysFile()}
+	u.ref = Ref{Kind: kindUnseal, Namespace: vault.Namespace, Name: cmp.Or(targetFile, detail.KeysFile), Detail: detailOf(detail)}
 	if err := e.Journal.Begin(u.ref); err != nil {
 		return nil, err
 	}
@@ -80,7 +82,7 @@ func (u *Unsealer) Done() error {
 func (u *Unsealer) live() bool { return u.beforeRecovery == nil }
 
 func (u *Unsealer) save() error {
-	return u.env.Journal.amend(&u.ref, detailOf(unsealDetail{Restarts: u.restarts}))
+	return u.env.Journal.amend(&u.ref, detailOf(unsealDetail{Restarts: u.restarts, KeysFile: u.vault.KeysFile()}))
 }
 
 // allow permits unsealing a container if there is proof, and records that container.

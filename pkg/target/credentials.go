@@ -37,6 +37,18 @@ func checkTokenFile(path string) (string, error) {
 	return filepath.Abs(bounded.ExpandHome(path))
 }
 
+// checkKeysFile is checkTokenFile for --keys-file.
+func checkKeysFile(path string) (string, error) {
+	keys, err := secretfile.ReadKeys("--keys-file", path)
+	if err != nil {
+		return "", err
+	}
+	for _, key := range keys {
+		clear(key)
+	}
+	return filepath.Abs(bounded.ExpandHome(path))
+}
+
 // readCredentials reads tokenFile and sharesFile. An unusable file is an error: a run would otherwise skip the checks
 // that need it, or replace the user's token with a more privileged one.
 func (t *Target) readCredentials(file File) (err error) {

@@ -3,6 +3,7 @@ package target
 import (
 	"bytes"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -115,5 +116,29 @@ func TestInvalidClientVariablesDoNotHideAHealthyPod(t *testing.T) {
 	}
 	if got := os.Getenv(api.EnvVaultMaxRetries); got != "3" {
 		t.Errorf("the valid %s is now %q", api.EnvVaultMaxRetries, got)
+	}
+}
+
+func TestKeysFileReplacesSharesFileAndMayBeAPipe(t *testing.T) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	_, err = writer.WriteString(initText)
+	if err = errors.Join(err, writer.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{writeFile(t, initText), fmt.Sprint("/dev/fd/", reader.Fd())} {
+		opts := Options{File: writeFile(t, "sharesFile: missing"), KeysFile: path}
+		checked := opts.CheckFiles()
+		file, err := opts.file()
+		var vault Target
+		if err := errors.Join(checked, err, vault.readCredentials(file)); err != nil || vault.FileKeys() != 2 {
+			t.Errorf("%s: %d keys (%v), want 2", path, vault.FileKeys(), err)
+		}
+	}
+	if err := (Options{KeysFile: key1}).CheckFiles(); err == nil || leaks(err.Error()) {
+		t.Errorf("a key in place of the path: %v, want an error without the key", err)
 	}
 }

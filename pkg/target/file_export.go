@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
 )
 
 // File returns a target file that selects this Vault without discovery. It omits the traits that Vault or its
@@ -41,6 +43,9 @@ func (t *Target) File() (File, error) {
 		f.Custody = new(*t.explicit.Custody)
 	}
 	f.TokenFile, f.SharesFile = t.explicit.TokenFile, t.explicit.SharesFile
+	if secretfile.IsPipe(f.SharesFile) {
+		f.SharesFile = ""
+	}
 	// The paths were relative to the original target file.
 	for _, ref := range f.references() {
 		absolute, err := filepath.Abs(t.explicit.path(*ref.path))

@@ -39,12 +39,16 @@ func (o Options) CheckFiles() error {
 	return nil
 }
 
-// file returns the target file, or else the settings.
-func (o Options) file() (File, error) {
-	if o.File == "" {
-		return o.Settings, nil
+// file returns the target file, or else the settings, with the keys file of the options.
+func (o Options) file() (file File, err error) {
+	file = o.Settings
+	if o.File != "" {
+		file, err = LoadFile(o.File)
 	}
-	return LoadFile(o.File)
+	if err == nil && o.KeysFile != "" {
+		file.SharesFile, err = checkKeysFile(o.KeysFile)
+	}
+	return file, err
 }
 
 // reference is a field of a target file that names another file.

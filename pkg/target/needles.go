@@ -17,7 +17,7 @@ import (
 // AdminTokenNeedle is the name of the admin token among [Target.Needles].
 const AdminTokenNeedle = "admin token"
 
-// Needles returns the secrets to scan for and redact: the admin token, the keys in sharesFile, and every unseal key
+// Needles returns the secrets to scan for and redact: the admin token, the keys in the keys file, and every unseal key
 // and token in the key store. It skips a secret without an enabled version, such as a destroyed root token. A secret
 // that cannot be read is an error, because a scan would miss it. With an error, Needles returns the other secrets.
 func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
@@ -27,7 +27,7 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 	}
 	for i, key := range t.fileKeys {
 		needles = append(needles, leak.Needle{
-			Name: fmt.Sprintf("key %d of sharesFile", i+1), Value: secretfile.DecodeKey(string(key)), Kind: leak.UnsealKey,
+			Name: fmt.Sprintf("key %d of the keys file", i+1), Value: secretfile.DecodeKey(string(key)), Kind: leak.UnsealKey,
 		})
 	}
 	names, err := t.CustodySecrets(ctx)

@@ -89,6 +89,8 @@ type Options struct {
 	TokenFile string
 	// TokenFromEnv reads the admin token from $VAULT_TOKEN, or else from ~/.vault-token, instead of any token file.
 	TokenFromEnv bool
+	// KeysFile is a file or a directory with the unseal or recovery keys. It replaces sharesFile of the target file.
+	KeysFile string
 	// Login gets the admin token from an auth method, unless TokenFile, TokenFromEnv or the target file specifies one.
 	// It logs in even with ReadOnly or RefuseWrites. Call [Target.LogOut] to revoke the token.
 	Login Login
@@ -170,7 +172,7 @@ type Target struct {
 	admin           custody.Payload // the token in tokenFile; may be nil
 	adminErr        error           // why the login has no token
 	session         *loginSession   // nil unless admin is from a login
-	fileKeys        [][]byte        // the unseal keys in sharesFile
+	fileKeys        [][]byte        // the unseal keys in Options.KeysFile or sharesFile
 	unsealer        string          // the unsealer in the target file
 	relied          string          // the unsealer given to RelyOn
 	templates       bool            // set by TrustTemplates

@@ -21,9 +21,9 @@ import (
 const unsealEvery = 500 * time.Millisecond
 
 // ErrKeysRejected means that a pod stayed sealed after it was given the unseal keys.
-var ErrKeysRejected = errors.New("the unseal keys in sharesFile do not unseal it")
+var ErrKeysRejected = errors.New("the unseal keys in the keys file do not unseal it")
 
-// KeyHolder unseals restarted pods with the keys in sharesFile, as an operator would. It unseals each container once,
+// KeyHolder unseals restarted pods with the keys in the keys file, as an operator would. It unseals each container once,
 // so it never undoes a `vault operator seal`. It is not safe for concurrent use.
 type KeyHolder struct {
 	// Allow, if set, is called before a sealed container gets the keys. After an *owned.Kept, that container never gets
@@ -41,7 +41,7 @@ type KeyHolder struct {
 // KeyHolder returns a KeyHolder for the pods as they are now, sealed ones included.
 func (t *Target) KeyHolder() (*KeyHolder, error) {
 	if len(t.fileKeys) == 0 {
-		return nil, errors.New("unsealing pods requires the unseal keys: set sharesFile in the --target file")
+		return nil, errors.New("unsealing pods requires the unseal keys: pass --keys-file")
 	}
 	return &KeyHolder{target: t, done: map[string]error{}}, nil
 }
@@ -62,7 +62,7 @@ func (k *KeyHolder) Prepare(ctx context.Context) error {
 		}
 	}
 	if len(k.target.fileKeys) < threshold {
-		return fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line",
+		return fmt.Errorf("the keys file has %d unseal keys, and Vault requires %d: add the others, one on each line",
 			len(k.target.fileKeys), threshold)
 	}
 	return nil
@@ -149,7 +149,7 @@ func (k *KeyHolder) unseal(ctx context.Context, pod *corev1.Pod) error {
 	switch {
 	case err == nil:
 		k.count++
-		slog.Info("unsealed a restarted pod with the keys in sharesFile", "pod", pod.Name)
+		slog.Info("unsealed a restarted pod with the keys in the keys file", "pod", pod.Name)
 	case errors.Is(err, ErrKeysRejected):
 		slog.Error("a restarted pod stays sealed: unseal it manually", "pod", pod.Name, "reason", err.Error())
 	}

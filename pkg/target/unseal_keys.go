@@ -9,7 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
 )
 
-// SealShares returns n distinct unseal keys, from the target file or otherwise from the key store. It returns
+// SealShares returns n distinct unseal keys, from the keys file or otherwise from the key store. It returns
 // [ErrNoPrivilege] if neither has any. The caller should overwrite them after use.
 func (t *Target) SealShares(ctx context.Context, n int) ([][]byte, error) {
 	shares, err := t.shares(ctx)
@@ -26,7 +26,7 @@ func (t *Target) shares(ctx context.Context) (ceremony.Shares, error) {
 	}
 	names, err := t.CustodySecrets(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("%w: the operation requires the unseal keys, from the key store or from sharesFile in a target file: %w",
+		return nil, fmt.Errorf("%w: the operation requires the unseal keys, from the key store or from --keys-file: %w",
 			ErrNoPrivilege, err)
 	}
 	found := ceremony.Custody{Store: t.Custody}
@@ -41,7 +41,7 @@ func (t *Target) shares(ctx context.Context) (ceremony.Shares, error) {
 // copyFileKeys implements ceremony.Shares. It returns copies, because the caller overwrites them.
 func (t *Target) copyFileKeys(_ context.Context, n int) ([][]byte, error) {
 	if len(t.fileKeys) < n {
-		return nil, fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line", len(t.fileKeys), n)
+		return nil, fmt.Errorf("the keys file has %d unseal keys, and Vault requires %d: add the others, one on each line", len(t.fileKeys), n)
 	}
 	shares := make([][]byte, n)
 	for i := range shares {
@@ -50,5 +50,13 @@ func (t *Target) copyFileKeys(_ context.Context, n int) ([][]byte, error) {
 	return shares, nil
 }
 
-// FileKeys returns the number of distinct keys in sharesFile of the target file, or 0 without that file.
+// FileKeys returns the number of distinct keys in Options.KeysFile or sharesFile, or 0 without such a file.
 func (t *Target) FileKeys() int { return len(t.fileKeys) }
+
+// KeysFile returns the absolute path of Options.KeysFile, or "" if that is not set.
+func (t *Target) KeysFile() string {
+	if t.options.KeysFile == "" {
+		return ""
+	}
+	return t.explicit.SharesFile
+}

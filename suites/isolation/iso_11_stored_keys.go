@@ -283,7 +283,7 @@ func (o keyOwner) caveat(holder *keyHolder, hit storedkeys.Hit, used bool) strin
 	}
 	switch {
 	case hit.Evidence == leak.Format:
-		return "to confirm it, set sharesFile in the --target file"
+		return "to confirm it, pass --keys-file"
 	case hit.Evidence == leak.InitOutput && o.knowsKeys: // the output has every key, so a current one matches by value
 		return "none matches a current key, so they may predate a rekey"
 	}

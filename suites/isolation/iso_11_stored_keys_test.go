@@ -116,7 +116,7 @@ func TestStoredKeys(t *testing.T) {
 			fails:   "Secret vault/copy", warn: "Secret vault/keys",
 		},
 		"init output for an unsealer": {objects: objects{secretWith("vault", "init", "out", output), deploymentWith("vault", "d", using("app", "init"))}, fails: "Secret vault/init"},
-		"a vague name":                {objects: objects{secretWith("vault", "vault-keys", "key1", key)}, warn: "set sharesFile"},
+		"a vague name":                {objects: objects{secretWith("vault", "vault-keys", "key1", key)}, warn: "pass --keys-file"},
 		"a root token by shape":       {objects: objects{secretWith("vault", "keys", "vault-root", token)}, warn: "was not looked up"},
 		"a root token by value":       {objects: objects{secretWith("app", "eso", "token", token)}, needles: admin, owner: keyOwner{rootAdmin: true}, fails: "contains a root token of this Vault (key token)"},
 		"the token of a nightly run": {

@@ -75,7 +75,7 @@ func (f *logFollower) recordCoverage(r *conformance.Case, incomplete error) {
 	if !slices.ContainsFunc(f.needles, func(n leak.Needle) bool { return n.Kind == leak.UnsealKey }) {
 		search.Omitted = append(search.Omitted, "the values of the keys, which were searched for by format and context")
 		r.NotTested("unseal keys, recovery keys and root tokens that the run was not given were searched for by format and context, not by value; " +
-			"to search for the keys by value, set sharesFile in the --target file")
+			"to search for the keys by value, pass --keys-file")
 	}
 	warnAboutPossibleSecrets(r, f.logs)
 	search.Read = len(read)

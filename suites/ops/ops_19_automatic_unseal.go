@@ -29,7 +29,7 @@ var ops19 = conformance.Check{
 	Gate:      conformance.GateUnsealer,
 	Assertion: "a restarted pod can start and is unsealed without an operator: there is auto-unseal, or an unsealer that runs and reaches sealed pods; its keys are available, and so is everything that the pods mount",
 	Source:    "bank-vaults#852 and #1760: the Secret with the unseal keys was deleted or belonged to another Vault, which went unnoticed until a restart; hashicorp/vault#14833",
-	Observe:   "reads sys/seal-status; looks for sidecars, postStart hooks, CronJobs and Deployments that unseal Vault; follows their addresses through Services and NetworkPolicies to a sealed pod; compares the threshold with the keys in the key store, the unsealer's Secrets and sharesFile, or reads sys/seal-backend-status with auto-unseal; has the stack's sidecar test the stored keys; checks that the objects of Vault's and the unsealer's pods exist; warns about a placeholder in the Secret for the keys, and about a script that initializes Vault again and overwrites them",
+	Observe:   "reads sys/seal-status; looks for sidecars, postStart hooks, CronJobs and Deployments that unseal Vault; follows their addresses through Services and NetworkPolicies to a sealed pod; compares the threshold with the keys in the key store, the unsealer's Secrets and the keys file, or reads sys/seal-backend-status with auto-unseal; has the stack's sidecar test the stored keys; checks that the objects of Vault's and the unsealer's pods exist; warns about a placeholder in the Secret for the keys, and about a script that initializes Vault again and overwrites them",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A restarted pod is not unsealed automatically",

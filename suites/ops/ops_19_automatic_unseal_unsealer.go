@@ -48,7 +48,7 @@ func checkUnsealers(ctx context.Context, r *conformance.Case, seal *api.SealStat
 	return errors.Join(found.RecordAll(r), checkSharesFile(r, seal, enough))
 }
 
-// checkSharesFile compares the keys in sharesFile with the threshold. It only warns if optional is true, because
+// checkSharesFile compares the keys in the keys file with the threshold. It only warns if optional is true, because
 // unsealing is known not to depend on them.
 func checkSharesFile(r *conformance.Case, seal *api.SealStatusResponse, optional bool) error {
 	have := r.Target.FileKeys()
@@ -56,8 +56,8 @@ func checkSharesFile(r *conformance.Case, seal *api.SealStatusResponse, optional
 		return nil
 	}
 	cause := nextstart.TooFewKeys
-	cause.ID, cause.Fix = "shares-file-lacks-keys", "Put the current keys in sharesFile, and give them to the unsealer. A rekey invalidates the old ones."
-	text := fmt.Sprintf("sharesFile has %s, but the threshold is %d, so its keys cannot unseal Vault or generate a root token",
+	cause.ID, cause.Fix = "shares-file-lacks-keys", "Put the current keys in the keys file, and give them to the unsealer. A rekey invalidates the old ones."
+	text := fmt.Sprintf("the keys file has %s, but the threshold is %d, so its keys cannot unseal Vault or generate a root token",
 		english.Count(have, "key"), seal.T)
 	if optional {
 		cause.Problem = ""

@@ -4,18 +4,35 @@
 package secretfile
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"sync"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 )
 
+// piped has the content of each pipe that was read, because a command validates its files before it uses them.
+var piped sync.Map
+
+// IsPipe reports whether a file can be read only once, so that another process cannot use its path.
+func IsPipe(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && (info.Mode()&fs.ModeNamedPipe != 0 || path == "/dev/stdin" && !info.Mode().IsRegular())
+}
+
 // Read returns the content of a file. Its errors do not repeat the path, which may be the secret itself.
 func Read(path string) ([]byte, error) {
+	if content, wasRead := piped.Load(path); wasRead {
+		return bytes.Clone(content.([]byte)), nil
+	}
 	content, err := bounded.ReadFile(path, bounded.LargestText)
+	if err == nil && IsPipe(path) {
+		piped.Store(path, bytes.Clone(content))
+	}
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
 	}

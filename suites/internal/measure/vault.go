@@ -24,6 +24,8 @@ type Options struct {
 	// TokenFile and TokenFromEnv provide an admin token instead of the target file. See target.Options.
 	TokenFile    string
 	TokenFromEnv bool
+	// KeysFile replaces sharesFile of the target file.
+	KeysFile string
 
 	// Image is a prober image for the load. Without one, the prober is streamed into a pod with Vault's image.
 	Image string
@@ -84,7 +86,7 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Vault, error
 	found, err := target.Find(ctx, kube.Fast(config), target.Options{
 		Cluster:   target.ClusterSelection{Context: cmp.Or(opts.ContextName, cmp.Or(contextsOf(config.Host)...))},
 		Namespace: opts.Namespace, File: opts.File,
-		TokenFile: opts.TokenFile, TokenFromEnv: opts.TokenFromEnv,
+		TokenFile: opts.TokenFile, TokenFromEnv: opts.TokenFromEnv, KeysFile: opts.KeysFile,
 	})
 	if err != nil {
 		return nil, err

@@ -158,7 +158,7 @@ func (pl *planner) whyNoUnsealer() (check, reason string) {
 		return cmp.Or(checksOfGate(conformance.GatePersistence)...), "Vault keeps its data in memory: use persistent storage"
 	}
 	return cmp.Or(checksOfGate(conformance.GateUnsealer)...), "no unsealer is known, so a restarted pod would stay sealed: " +
-		"set unsealer in the target file, or set sharesFile and pass --unseal"
+		"set unsealer in the target file, or pass --keys-file and --unseal"
 }
 
 // requiredOf returns the checks that the verdict depends on: those of the profile and of the user's requests, except the

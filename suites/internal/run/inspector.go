@@ -60,7 +60,7 @@ func (in *inspector) find(ctx context.Context, readOnly bool) error {
 	in.vault.target, err = target.Find(ctx, config, target.Options{
 		Namespace: opts.Namespace, ClusterName: opts.ClusterName, CustodyEndpoint: opts.CustodyEndpoint,
 		Outside: cmp.Or(opts.Outside, in.vault.clients.Outside), File: opts.TargetFile, TokenFile: opts.TokenFile,
-		TokenFromEnv: opts.TokenFromEnv, Login: opts.Login, ReadOnly: readOnly,
+		TokenFromEnv: opts.TokenFromEnv, KeysFile: opts.KeysFile, Login: opts.Login, ReadOnly: readOnly,
 		RefuseWrites: in.plan.audit, Cluster: target.ClusterSelection{Kubeconfig: opts.Kubeconfig, Context: contextName(opts)},
 	})
 	if err != nil {

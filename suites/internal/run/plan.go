@@ -181,10 +181,10 @@ func (pl *planner) planNotes() (notes []string) {
 	noStandby := withoutStandby(pl.traits) != ""
 	switch {
 	case pl.unsealsItself() && noStandby:
-		notes = append(notes, "This run unseals the pod with the keys in sharesFile. "+
+		notes = append(notes, "This run unseals the pod with the keys in your keys file. "+
 			"It verifies them first by generating a root token, which it revokes.")
 	case pl.unsealsItself():
-		notes = append(notes, "This run unseals restarted pods with the keys in sharesFile. "+
+		notes = append(notes, "This run unseals restarted pods with the keys in your keys file. "+
 			"It verifies them on one standby before any fault.")
 	case pl.traits.Unsealing == target.UnsealInferred && noStandby:
 		notes = append(notes, "Restarted pods are expected to be unsealed by "+pl.traits.Unsealer+". "+

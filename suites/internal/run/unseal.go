@@ -48,13 +48,16 @@ func (ch *changes) arrangeUnsealing(ctx context.Context) error {
 		// There is no standby to try the keys on, and wrong ones would leave the only pod sealed.
 		err = ch.vault.target.BreakGlass(ctx, func(context.Context, *api.Client) error { return nil })
 		if err != nil {
-			err = fmt.Errorf("the keys in sharesFile could not be verified with sys/generate-root, so the only pod is not restarted: %w", err)
+			err = fmt.Errorf("the keys in the keys file could not be verified with sys/generate-root, so the only pod is not restarted: %w", err)
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("--unseal: %w", err)
 	}
-	file, err := filepath.Abs(ch.plan.opts.TargetFile)
+	file := ch.plan.opts.TargetFile
+	if file != "" {
+		file, err = filepath.Abs(file)
+	}
 	if err != nil {
 		return fmt.Errorf("--unseal: %w", err)
 	}
@@ -91,6 +94,6 @@ func (rec *recorder) recordOwnUnseals(count int) {
 		return
 	}
 	rec.note(timeline.Unverifiable, string(report.Reunseal), "this run unsealed the pods itself")
-	rec.results.condition("This run unsealed restarted pods itself, with the keys in sharesFile (--unseal). " +
+	rec.results.condition("This run unsealed restarted pods itself, with the keys in the keys file (--unseal). " +
 		"Without it, the outages last until an operator or an unsealer enters the keys.")
 }

@@ -48,7 +48,7 @@ func (r *rehearsal) adminAccess(ctx context.Context, vault *raftCopy) (adminAcce
 		switch {
 		case slices.Contains(policies, "root"):
 		case len(r.original.unseal) == 0:
-			admin.notRoot = errors.New("set sharesFile in the target file to the recovery keys")
+			admin.notRoot = errors.New("pass --keys-file with the recovery keys")
 		default:
 			client.SetClientTimeout(responseTimeout)
 			var root []byte

@@ -151,7 +151,7 @@ func TestAuditFollowsTheUnsealer(t *testing.T) {
 		"it replaces the keys": {
 			replacing("for i in 0 1 2", "vault operator init >/tmp/new; kubectl delete secret keys; for i in 0 1 2"), "warning overwrites the stored keys",
 		},
-		"only sharesFile is old": {func(d *deployment) { withSharesFile(d, unsealKey(9)) }, "warning sharesFile has 1 key"},
+		"only sharesFile is old": {func(d *deployment) { withSharesFile(d, unsealKey(9)) }, "warning the keys file has 1 key"},
 	})
 	declared := func(unsealer string) func(*deployment) { return func(d *deployment) { d.file.Unsealer = unsealer } }
 	runAuditCases(t, "OPS-19", withShamirSeal, map[string]auditCase{
@@ -160,7 +160,7 @@ func TestAuditFollowsTheUnsealer(t *testing.T) {
 		"a missing workload": {declared("Deployment vault/gone"), "warning does not exist"},
 		"TODO":               {declared("TODO"), "failed needs manual unseal"},
 		"sharesFile after a rekey": {
-			combined(declared("Ansible"), func(d *deployment) { withSharesFile(d, unsealKey(9)) }), "failed sharesFile has 1 key, but the threshold is 2",
+			combined(declared("Ansible"), func(d *deployment) { withSharesFile(d, unsealKey(9)) }), "failed the keys file has 1 key, but the threshold is 2",
 		},
 	})
 }

@@ -43,7 +43,7 @@ var (
 		ID: "drain-removes-unsealer", Risk: conformance.RiskOutage,
 		Fix: "Run the unsealer as a Deployment that can move to another node, or as a sidecar of Vault.",
 	}
-	// TooFewKeys means that the unsealer or sharesFile has fewer valid keys than the threshold.
+	// TooFewKeys means that the unsealer or the keys file has fewer valid keys than the threshold.
 	TooFewKeys = conformance.Cause{
 		ID: "unsealer-lacks-keys", Risk: conformance.RiskOutage, Problem: "Too few unseal keys are available",
 		Fix: "Provide as many current unseal keys as the threshold requires. A rekey invalidates the old ones.",
