@@ -3,6 +3,7 @@ package suites
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/gotest"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
@@ -47,9 +49,9 @@ func Main(m *testing.M) int {
 // pod its ServiceAccount, and disrupts that cluster only with --yes or after a prompt.
 func Run(t *testing.T) {
 	t.Helper()
-	opts, err := run.OptionsFromFlags()
+	opts, err := cmdline.TestOptions(flag.CommandLine)
 	config, _ := ginkgo.GinkgoConfiguration()
-	if errors.Is(err, run.ErrNotAsked) {
+	if errors.Is(err, cmdline.ErrNotAsked) {
 		opts.RunChecks = []string{"*"} // a dry run prints the entire catalog
 		switch {
 		case config.DryRun:

@@ -131,7 +131,7 @@ func TestSelection(t *testing.T) {
 		"options for kind": {entry: "OptionsFromFlags", args: []string{"--kind"}, want: "{Kubeconfig: Context: "},
 		"options for the setup": {
 			entry: "OptionsFromFlags", args: []string{"--kind", "--vault-version=1.21.4", "--manifests", "a.yaml", "--keep-cluster"},
-			want: "Manifests:a.yaml Unseal:false Namespace: TargetFile: TokenFile: TokenFromEnv:false VaultVersion:1.21.4 Seal: Registry: Fill: Yes:false Keep:true",
+			want: "Manifests:a.yaml Unseal:false Namespace: TargetFile: TokenFile: TokenFromEnv:false KeysFile: VaultVersion:1.21.4 Seal: Registry: Fill: Yes:false Keep:true",
 		},
 		"a version without a cluster": {entry: "RunSuites", args: []string{"--vault-version=1.21.4"}, code: 3, want: "add --kind"},
 		"options in parallel": {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/suites"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/gotest"
-	"github.com/vaultproof/vaultproof/suites/internal/run"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 
@@ -23,11 +23,11 @@ func TestVault(t *testing.T) { vaulttest.RunSuites(t) }
 // need a checkout and must not affect the exit code.
 func TestMain(m *testing.M) {
 	vaulttest.RegisterFlags()
-	run.RegisterFlags()
+	cmdline.Register(flag.CommandLine, cmdline.Suites)
 	flag.Parse()
-	_, err := run.OptionsFromFlags()
+	_, err := cmdline.TestOptions(flag.CommandLine)
 	onKind := flag.Lookup("kind").Value.String() == "true"
-	requested := onKind || gotest.HasGinkgoFlags() || !errors.Is(err, run.ErrNotAsked)
+	requested := onKind || gotest.HasGinkgoFlags() || !errors.Is(err, cmdline.ErrNotAsked)
 	if tests := flag.Lookup("test.run").Value; requested && tests.String() == "" {
 		if err := tests.Set("^TestVault$"); err != nil {
 			panic(err)

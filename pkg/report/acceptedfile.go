@@ -162,7 +162,8 @@ func acceptancesFor(r *Report, now time.Time) []Acceptance {
 		today.Accepted[i].Unreviewed = false // so that a partly edited entry is carried over
 	}
 	for _, c := range inOrder(r.Checks) {
-		if c.Status != Failed || c.blocked() && r.has(c.BlockedBy, Failed) {
+		failedRestore := r.Drill != nil && c.ID != BackupAgeID && c.ID != RehearseKeysID
+		if c.Status != Failed || failedRestore || c.blocked() && r.has(c.BlockedBy, Failed) {
 			continue
 		}
 		for _, f := range r.reporting(c).ownFindings() {

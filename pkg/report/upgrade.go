@@ -74,6 +74,7 @@ const (
 	RehearseBackID = "rehearse-back"
 	// RehearseKeysID stands for the probes that are omitted without a root token.
 	RehearseKeysID = "rehearse-without-keys"
+	BackupAgeID    = "backup-age"
 )
 
 // UpgradeCheck returns a MUST check. It has failed if failure is set, and is otherwise inconclusive if untested is.

@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
 	"github.com/vaultproof/vaultproof/suites/internal/drill"
+	"github.com/vaultproof/vaultproof/suites/internal/run/publish"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
@@ -83,5 +84,6 @@ func (o DrillOptions) run(ctx context.Context, out io.Writer, timeout time.Durat
 	about := report.Target{Context: cluster.ContextName(), Namespace: o.Namespace}
 	r := drill.InCluster(ctx, drill.Options{Backup: o.Backup, Rehearsal: copies}, about,
 		func(ctx context.Context) (*target.Target, error) { return target.Find(ctx, kube.Fast(config), find) })
-	return r, errors.Join(drill.Err(r), report.WriteUpgrade(o.Artifacts, r, ""), report.Summary(out, r))
+	err = publish.Outputs{Out: out}.Publish(ctx, publish.Result{Report: r, Save: func() error { return report.WriteUpgrade(o.Artifacts, r, "") }})
+	return r, errors.Join(drill.Err(r), err)
 }

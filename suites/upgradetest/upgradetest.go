@@ -27,6 +27,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/gate"
+	"github.com/vaultproof/vaultproof/suites/internal/run/publish"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
@@ -59,6 +60,8 @@ type Options struct {
 	// TokenFile contains an admin token. TokenFromEnv reads it from $VAULT_TOKEN or ~/.vault-token instead.
 	TokenFile    string
 	TokenFromEnv bool
+	// KeysFile has the unseal or recovery keys. It replaces sharesFile of TargetFile.
+	KeysFile string
 	// Accepted is a file of accepted findings, and Changes is a file of additional Vault changes.
 	Accepted, Changes string
 	// Registry mirrors the new image.
@@ -125,7 +128,9 @@ func (o Options) validateCluster() error {
 func (o Options) run(ctx context.Context, out io.Writer, deadline func() (time.Time, bool)) (Answer, error) {
 	cluster := target.ClusterSelection{Kubeconfig: o.Kubeconfig, Context: o.Context}
 	check := upgrade.Options{To: o.To, Changes: o.Changes, Accepted: o.Accepted, Registry: o.Registry, TestPod: true}
-	find := target.Options{Namespace: o.Namespace, File: o.TargetFile, TokenFile: o.TokenFile, TokenFromEnv: o.TokenFromEnv}
+	find := target.Options{
+		Namespace: o.Namespace, File: o.TargetFile, TokenFile: o.TokenFile, TokenFromEnv: o.TokenFromEnv, KeysFile: o.KeysFile,
+	}
 	if err := errors.Join(o.validate(), check.CheckFiles(), find.CheckFiles()); err != nil {
 		return CannotTell, err
 	}
@@ -146,12 +151,8 @@ func (o Options) run(ctx context.Context, out io.Writer, deadline func() (time.T
 		},
 		RehearsalTimeout: func() time.Duration { return rehearsalTimeout(deadline()) },
 	})
-	answer := Answer(result.Report.Answer())
-	err = errors.Join(result.Write(o.Artifacts), report.Summary(out, result.Report))
-	if err != nil && answer == Go {
-		answer = CannotTell
-	}
-	return answer, err
+	err = publish.Outputs{Out: out}.Publish(ctx, publish.Result{Report: result.Report, Save: func() error { return result.Write(o.Artifacts) }})
+	return Answer(result.Report.Answer()), err
 }
 
 // copyTest adapts Options.Test to the rehearsal.

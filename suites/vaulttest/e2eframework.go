@@ -19,7 +19,6 @@ type contextKey struct{}
 // Setup is [Start] for Environment.Setup of e2e-framework. It points the configuration at Vault's cluster.
 func Setup(opts Options) env.Func {
 	return func(ctx context.Context, cfg *envconf.Config) (context.Context, error) {
-		parseSetupFlags()
 		v, err := start(ctx, opts)
 		if err != nil {
 			return ctx, fmt.Errorf("starting Vault: %w", err)

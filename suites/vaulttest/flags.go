@@ -10,12 +10,16 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 
+	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/gotest"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
+
+func init() { cmdline.RegisterLate(cmdline.Start) }
 
 // kindFlag is nil until RegisterFlags is called.
 var kindFlag *bool
@@ -27,8 +31,8 @@ func RegisterFlags() {
 }
 
 // OptionsFromFlags returns the options that the flags of the test binary select: --kind, or --context or --kubeconfig
-// with --namespace, --target, --token-file and --token-from-env. It also reads --artifacts, --registry, --yes and the flags
-// of [Start].
+// with --namespace, --target, --token-file, --token-from-env and --keys-file. It also reads --artifacts, --registry, --yes
+// and the flags of [Start].
 //
 // It skips t if there is no flag, so that `go test ./...` needs no cluster. It fails t if there are flags, including
 // those that the ginkgo command passes, but none selects a cluster.
@@ -77,7 +81,7 @@ func RunSuites(t *testing.T) {
 		suites.Run(t)
 	case *kindFlag:
 		runOnKind(t, opts)
-	case setupFlags != (Options{}):
+	case hasStartFlags():
 		t.Fatal("--vault-version, --seal, --manifests and --keep-cluster set up the kind cluster: add --kind, or omit them")
 	case optionsOf(opts).selection().IsUserCluster() || selectsClusterImplicitly():
 		suites.Run(t)
@@ -91,14 +95,14 @@ func readFlags() (opts conformance.Options, requested bool, err error) {
 	if kindFlag == nil {
 		return opts, false, errors.New("the flag --kind is not registered: call vaulttest.RegisterFlags in an init function")
 	}
-	opts, err = run.OptionsFromFlags()
-	if errors.Is(err, run.ErrNotAsked) {
-		return opts, *kindFlag || gotest.HasGinkgoFlags() || setupFlags != (Options{}), nil
+	opts, err = cmdline.TestOptions(flag.CommandLine)
+	if errors.Is(err, cmdline.ErrNotAsked) {
+		return opts, *kindFlag || gotest.HasGinkgoFlags() || hasStartFlags(), nil
 	}
-	selectsOwnVault := cmp.Or(opts.Kubeconfig, opts.Context, opts.TargetFile, opts.TokenFile) != "" || opts.TokenFromEnv
+	selectsOwnVault := cmp.Or(opts.Kubeconfig, opts.Context, opts.TargetFile, opts.TokenFile, opts.KeysFile) != "" || opts.TokenFromEnv
 	if err == nil && *kindFlag && selectsOwnVault {
 		err = errors.New("--kind deploys its own Vault: omit it, " +
-			"or omit --context, --kubeconfig, --target, --token-file and --token-from-env")
+			"or omit --context, --kubeconfig, --target, --token-file, --token-from-env and --keys-file")
 	}
 	return opts, true, err
 }
@@ -106,16 +110,28 @@ func readFlags() (opts conformance.Options, requested bool, err error) {
 func optionsOf(opts conformance.Options) Options {
 	return Options{
 		Kubeconfig: opts.Kubeconfig, Context: opts.Context, Namespace: opts.Namespace, TargetFile: opts.TargetFile,
-		TokenFile: opts.TokenFile, TokenFromEnv: opts.TokenFromEnv, Registry: opts.Registry, Artifacts: opts.Artifacts,
-		Yes: opts.Yes, RestartOnlyPod: opts.RestartOnlyPod, Accepted: opts.Accepted,
+		TokenFile: opts.TokenFile, TokenFromEnv: opts.TokenFromEnv, KeysFile: opts.KeysFile, Registry: opts.Registry,
+		Artifacts: opts.Artifacts, Yes: opts.Yes, RestartOnlyPod: opts.RestartOnlyPod, Accepted: opts.Accepted,
 		Prometheus: opts.Prometheus, PrometheusTokenFile: opts.PrometheusTokenFile, StopIf: opts.StopIf,
 	}.withFlags()
 }
 
+// withFlags returns the options with the values of the flags of [Start] for those that are not set.
+func (o Options) withFlags() Options {
+	given := cmdline.StartValues()
+	o.VaultVersion = cmp.Or(o.VaultVersion, given.Kind.VaultVersion)
+	o.Seal = cmp.Or(o.Seal, stack.Seal(given.Kind.Seal))
+	o.Manifests = cmp.Or(o.Manifests, given.Manifests.Path)
+	o.Keep = o.Keep || given.Kind.Keep
+	return o
+}
+
+func hasStartFlags() bool { return Options{}.withFlags() != Options{} }
+
 // selectsClusterImplicitly reports whether suites.Run would use $KUBECONFIG or the service account of its pod. That
 // requires one of vaultproof's flags, so that a Ginkgo filter alone never injects a fault there.
 func selectsClusterImplicitly() bool {
-	_, err := run.OptionsFromFlags()
+	_, err := cmdline.TestOptions(flag.CommandLine)
 	return err == nil && cmp.Or(os.Getenv("KUBECONFIG"), os.Getenv("KUBERNETES_SERVICE_HOST")) != ""
 }
 

@@ -37,6 +37,8 @@ type Options struct {
 	// ~/.vault-token. Either replaces the token of TargetFile.
 	TokenFile    string
 	TokenFromEnv bool
+	// KeysFile has the unseal or recovery keys of an existing Vault. It replaces sharesFile of TargetFile.
+	KeysFile string
 	// VaultVersion is the version to deploy, such as 1.21.4.
 	VaultVersion string
 	// Seal is the seal of the hardened stack: "shamir", or "gcpckms://" and the name of a Cloud KMS key. On kind,
@@ -103,6 +105,8 @@ func (o Options) validate() error {
 		return errors.New("Options.Fill writes only to a test Vault on kind: omit Context and Kubeconfig")
 	case !existing && o.TargetFile != "":
 		return errors.New("Options.TargetFile describes an existing Vault: set Context or Kubeconfig, and omit Stack")
+	case !existing && o.KeysFile != "":
+		return errors.New("Options.KeysFile is for an existing Vault: set Context or Kubeconfig, and omit Stack")
 	case !existing && (o.TokenFile != "" || o.TokenFromEnv):
 		return errors.New("Options.TokenFile and TokenFromEnv are for an existing Vault: set Context or Kubeconfig, and omit Stack")
 	case existing && o.VaultVersion != "":

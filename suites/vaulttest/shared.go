@@ -105,6 +105,6 @@ func (o Options) vault() Options {
 	return Options{
 		Stack: o.Stack, Manifests: o.Manifests, Namespace: o.Namespace, TargetFile: o.TargetFile,
 		VaultVersion: o.VaultVersion, Seal: o.Seal, Fill: o.Fill, Patches: o.Patches, Settings: o.Settings,
-		TokenFile: o.TokenFile, TokenFromEnv: o.TokenFromEnv,
+		TokenFile: o.TokenFile, TokenFromEnv: o.TokenFromEnv, KeysFile: o.KeysFile,
 	}
 }

@@ -230,7 +230,7 @@ func (v *Vault) onUserCluster(ctx context.Context) error {
 	v.run.Yes, v.run.RestartOnlyPod = o.Yes, o.RestartOnlyPod
 	if o.Stack == "" {
 		v.run.Namespace, v.run.TargetFile, v.run.Registry = o.Namespace, o.TargetFile, o.Registry
-		v.run.TokenFile, v.run.TokenFromEnv = o.TokenFile, o.TokenFromEnv
+		v.run.TokenFile, v.run.TokenFromEnv, v.run.KeysFile = o.TokenFile, o.TokenFromEnv, o.KeysFile
 		_, err := v.reserve(ctx, timeToReuse)
 		return err
 	}
@@ -297,7 +297,7 @@ func (v *Vault) discover(ctx context.Context) error {
 func (v *Vault) faultOptions() measure.Options {
 	return measure.Options{
 		Namespace: v.run.Namespace, File: v.run.TargetFile, ContextName: v.opts.contextName(),
-		TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv,
+		TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv, KeysFile: v.run.KeysFile,
 		Disposable: v.kind != nil || v.run.TestNamespace != "", Yes: v.run.Yes, RestartOnlyPod: v.run.RestartOnlyPod,
 		Artifacts: v.run.Artifacts, Power: v.clients.Power, KeyStore: v.clients.CustodySwitch,
 		Accepted: v.run.Accepted, Prometheus: v.run.Prometheus, PrometheusTokenFile: v.run.PrometheusTokenFile, StopIf: v.run.StopIf,

@@ -38,6 +38,7 @@ func TestStartRefusesBeforeItCreatesAnything(t *testing.T) {
 		"set Context or Kubeconfig":      {Stack: "stack.yaml"},
 		"run only on kind":               {Manifests: "vault.yaml", Context: "staging"},
 		"reading Options.Manifests":      {Manifests: "absent.yaml"},
+		"KeysFile is for an existing":    {KeysFile: "keys"},
 		"describes an existing":          {TargetFile: "target.yaml"},
 		"are for an existing Vault":      {TokenFromEnv: true},
 		"does not change":                {Context: "staging", VaultVersion: "1.21.4"},

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,59 +14,44 @@ import (
 // oneDash matches what pflag would read as a short flag with its value, such as -no-secrets as -n o-secrets.
 var oneDash = regexp.MustCompile(`^-[a-z][\w-]+`)
 
-// commandFirst moves the command before its flags, and refuses the mistakes that cobra would accept.
-func commandFirst(args []string) ([]string, error) {
+// commandFirst moves the command before its flags, and refuses the mistakes that cobra would accept. On its own, cobra
+// takes the command in "--yes certify" for the flag's value.
+func commandFirst(root *cobra.Command, args []string) ([]string, error) {
 	for _, word := range args {
 		if word == "--" || word == pauseDuringName {
 			break
 		}
-		if name := oneDash.FindString(word); name != "" && word != "-o"+string(formatJSON) {
+		if name := oneDash.FindString(word); name != "" && word != "-ojson" {
 			return nil, usageErrorf("invalid flag %s: a flag of several letters takes two dashes, as in -%[1]s", name)
 		}
 	}
-	cmd, rest, err := searchTree().Find(args)
-	if err != nil {
-		return nil, err
-	}
-	err = cmd.Flags().ParseAll(rest, givenFiles{}.add)
-	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 {
-		word := cmd.Flags().Arg(0)
-		return nil, usageErrorf("unknown command %q for %q%s", word, cmd.CommandPath(), commandHint(cmd, word))
-	}
-	if err != nil {
-		return nil, flagError(cmd, err)
+	cmd, rest := root, slices.Clone(args)
+	for cmd.HasSubCommands() {
+		flags := flagsBelow(cmd)
+		flags.SetInterspersed(false)
+		if err := flags.ParseAll(rest, func(*pflag.Flag, string) error { return nil }); err != nil { // sets no value
+			return nil, flagError(cmd, err)
+		}
+		if flags.NArg() == 0 {
+			break
+		}
+		word, at := flags.Arg(0), len(rest)-flags.NArg()
+		if child(cmd, word) == nil {
+			return nil, usageErrorf("unknown command %q for %q%s", word, cmd.CommandPath(), commandHint(cmd, word))
+		}
+		cmd, rest = child(cmd, word), slices.Delete(rest, at, at+1)
 	}
 	return append(strings.Fields(cmd.CommandPath())[1:], rest...), nil
 }
 
-// searchTree returns a command tree in which each command also has the flags of those below it. Without them, cobra
-// takes the command in "--yes certify" for the flag's value.
-func searchTree() *cobra.Command {
-	root := newCall(io.Discard, io.Discard).commandTree()
-	for _, parent := range allCommands(root) {
-		parent.InitDefaultHelpFlag() // also merges the inherited flags into Flags
-		for _, cmd := range allCommands(parent)[1:] {
-			parent.Flags().AddFlagSet(cmd.Flags())
-		}
+// flagsBelow returns the flags of a command and of those below it.
+func flagsBelow(cmd *cobra.Command) *pflag.FlagSet {
+	cmd.InitDefaultHelpFlag() // also merges the inherited flags into Flags
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	for _, one := range allCommands(cmd) {
+		flags.AddFlagSet(one.Flags())
 	}
-	return root
-}
-
-// givenFiles has the last value of each flag that takes one file.
-type givenFiles map[string]string
-
-// add refuses a value that would replace an earlier file.
-func (files givenFiles) add(f *pflag.Flag, value string) error {
-	_, repeatable := f.Value.(pflag.SliceValue)
-	isFile := slices.Contains([]string{"accepted", "budgets", "changes", "keys-file", "profiles", "target"}, f.Name)
-	if !isFile || repeatable {
-		return nil
-	}
-	if earlier := files[f.Name]; earlier != "" && earlier != value {
-		return fmt.Errorf("--%s takes one file, but was given twice: combine the files", f.Name)
-	}
-	files[f.Name] = value
-	return nil
+	return flags
 }
 
 // flagError turns an error of pflag into one that suggests what to do.
@@ -83,7 +67,7 @@ func flagError(cmd *cobra.Command, err error) error {
 
 func unknownFlag(cmd *cobra.Command, name string) error {
 	var names []string
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+	flagsBelow(cmd).VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden || !cmd.HasParent() {
 			names = append(names, f.Name)
 		}

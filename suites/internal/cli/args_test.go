@@ -17,7 +17,7 @@ func dispatch(args []string) (reached *cobra.Command, arguments []string, err er
 			return nil
 		}
 	}
-	if args, err = commandFirst(args); err == nil {
+	if args, err = commandFirst(root, args); err == nil {
 		root.SetArgs(args)
 		err = root.Execute()
 	}

@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 
 	"github.com/go-logr/logr"
+	"github.com/secure-systems-lab/go-securesystemslib/dsse"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"k8s.io/klog/v2"
 
-	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/installer"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
@@ -22,21 +22,19 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/console"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // Call is one invocation of a command.
 type Call struct {
+	cmdline.Values
 	Env *environment.Environment
 	// Out is standard output. It escapes control characters and the commands of CI systems.
 	Out io.Writer
-	// Cluster is the name of the kind cluster.
-	Cluster string
 	// Artifacts is the absolute path of the directory that stores the results of runs.
 	Artifacts string
-	// Engine provisions tenants.
-	Engine images.Engine
 	// Registry, with an optional path, mirrors the images under their official names. Empty means the
 	// official registries.
 	Registry string
@@ -49,72 +47,29 @@ type Call struct {
 	fill *fill.Plan
 	// found holds the results of findVault.
 	found []*target.Target
-	// shared holds the flags that several commands use, including runFlags. options is what those were set to.
-	shared   *pflag.FlagSet
-	runFlags *run.Flags
-	options  conformance.Options
+	// flags is the table of flags, and shared has them for cobra. options is what those of a run were set to.
+	flags   *cmdline.Flags
+	shared  *pflag.FlagSet
+	options conformance.Options
+	verbose bool
 	// reportOut, if set, receives the report of a run that is a step of another command.
 	reportOut io.Writer
+	// signer signs the evidence of a gate, a drill or an upgrade. It is nil if that is unsigned.
+	signer dsse.Signer
+	// published means that the outputs have received the command's report.
+	published bool
 
-	imageMode                       images.Mode
-	vaultVersion, kubernetesVersion string
-	seal                            string
-	output                          format
-	verbose                         bool
-
-	// cmd is the command that runs, and args are its arguments.
-	cmd  *cobra.Command
-	args []string
+	// cmd is the command that runs, args are its arguments, and line is the whole command line.
+	cmd        *cobra.Command
+	args, line []string
 }
 
-// newCall defines the shared flags, including those of a run.
 func newCall(stdout, stderr io.Writer) *Call {
-	c := &Call{
-		Out: escaped(stdout), stderr: escaped(stderr), rawOut: stdout, Engine: images.HashiCorp, imageMode: images.Auto, output: formatText,
-		shared: pflag.NewFlagSet("", pflag.ContinueOnError), runFlags: run.NewFlags(),
-	}
-	flags := c.shared
-	c.runFlags.AddTo(flags)
-	flags.Lookup("namespace").Shorthand = "n"
-	flags.Lookup("kubeconfig").Usage = "kubeconfig `FILE` of your cluster"
-	flags.Lookup("context").Usage = "`NAME` of your cluster's context in --kubeconfig, $KUBECONFIG or ~/.kube/config"
-
-	flags.StringVar(&c.Cluster, "cluster", cluster.DefaultName, "`NAME` of the kind cluster")
-	flags.Var(parsed(&c.imageMode, images.ParseMode), "images", "`SOURCE` of the images: auto, pull or build")
-	flags.Var(parsed(&c.Engine, images.ParseEngine), "engine", "`TOOL` that provisions tenants: terraform or tofu")
-	flags.Var(optional(&c.vaultVersion, images.CheckVaultVersion), "vault-version",
-		"`VERSION` of the Vault that vaultproof deploys (default: an existing Vault keeps its version, and a new one gets "+images.KindVault+")")
-	flags.Var(optional(&c.seal, environment.CheckSeal), "seal",
-		"`SEAL` of the Vault that vaultproof deploys: shamir, or gcpckms://KEY for a Cloud KMS key; on kind, gcpckms selects a "+
-			"test key (default: an existing Vault keeps its seal, and a new one gets shamir)")
-	flags.Var(optional(&c.kubernetesVersion, images.CheckKubernetesVersion), "kubernetes-version",
-		"minor `VERSION` of Kubernetes on the kind cluster, from "+images.KubernetesRange()+
-			"; a cluster with another version is recreated (default: an existing cluster keeps its version, and a new one gets "+images.DefaultKubernetes+")")
-	flags.VarP(parsed(&c.output, parseFormat), "output", "o", "output `FORMAT`: text or json")
+	c := &Call{Out: escaped(stdout), stderr: escaped(stderr), rawOut: stdout}
+	c.Kind.Cluster = cluster.DefaultName
+	c.flags = cmdline.New(&c.Values)
+	c.shared = flagSetOf(c.flags)
 	return c
-}
-
-// Groups of shared flags.
-var (
-	clusterFlags = []string{"kubeconfig", "context", "cluster"}
-	vaultFlags   = []string{"namespace", "target", "custody-endpoint"}
-	tokenFlags   = []string{"token-file", "token-from-env"}
-	kindFlags    = []string{"cluster", "images", "registry"}
-)
-
-// use adds shared flags to a command.
-func (c *Call) use(cmd *cobra.Command, names ...string) *cobra.Command {
-	for _, name := range names {
-		cmd.Flags().AddFlag(c.shared.Lookup(name))
-	}
-	return cmd
-}
-
-// useAs adds a shared flag to a command, with a description that fits this command.
-func (c *Call) useAs(cmd *cobra.Command, name, usage string) {
-	f := *c.shared.Lookup(name)
-	f.Usage = usage
-	cmd.Flags().AddFlag(&f)
 }
 
 // givenFlags returns the values of the flags that the command line set, by name.
@@ -148,10 +103,10 @@ func (c *Call) action(do func(context.Context) error) func(*cobra.Command, []str
 
 func (c *Call) newEnvironment() (*environment.Environment, error) {
 	return environment.New(environment.Options{
-		Cluster: c.Cluster, Images: c.imageMode, VaultVersion: c.vaultVersion, KubernetesVersion: c.kubernetesVersion,
+		Cluster: c.Kind.Cluster, Images: c.Kind.Images, VaultVersion: c.Kind.VaultVersion, KubernetesVersion: c.Kind.KubernetesVersion,
 		Registry: c.Registry, Artifacts: c.Artifacts, Kubeconfig: c.options.Kubeconfig, Context: c.options.Context,
 		Log: slog.Default(), Progress: c.console.Progress(), Notices: c.console.Notices(), Phases: c.console,
-		Startup: lint.Startup{}, Gates: run.LintGates{}, Seal: stack.Seal(c.seal),
+		Startup: lint.Startup{}, Gates: run.LintGates{}, Seal: stack.Seal(c.Kind.Seal),
 	})
 }
 
@@ -160,12 +115,16 @@ func (c *Call) readFlags(cmd *cobra.Command, args []string) (err error) {
 	c.cmd, c.args = cmd, args
 	// client-go logs errors that it also returns, and some that are harmless, such as the end of a canceled stream.
 	klog.SetLogger(logr.Discard())
-	c.options, err = c.runFlags.Options(cmd.Flags())
+	c.options, err = c.flags.Options(jobsByName[cmd.Name()])
 	if err != nil {
 		return usageErrorf("%v", err)
 	}
 	if c.Artifacts, err = filepath.Abs(c.options.Artifacts); err != nil {
 		return usageErrorf("resolving --artifacts %s: %v", c.options.Artifacts, err)
+	}
+	c.options.Out, c.options.Artifacts, c.options.Verbose = c.Out, c.Artifacts, c.verbose
+	if c.JSON {
+		c.options.Out = c.stderr
 	}
 	c.console = console.New(c.stderr, filepath.Join(c.Artifacts, environment.LogFile), c.verbose)
 	slog.SetDefault(c.console.Logger())

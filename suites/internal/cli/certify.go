@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/stack"
@@ -21,15 +23,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
+	"github.com/vaultproof/vaultproof/suites/internal/run/publish"
 	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
 
 const certifyName = "certify"
 
 func (c *Call) certifyCommand() *cobra.Command {
-	var manifests manifestFlags
-	var size string
-	cmd := &cobra.Command{
+	return c.runningChecks(&cobra.Command{
 		Use:   certifyName,
 		Short: "Run checks against a Vault and give a verdict",
 		Long: `Run the checks of a profile against a Vault, print the verdict, and write a report to --artifacts.
@@ -73,23 +74,28 @@ Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3
 			}
 			return noArgs(cmd, args)
 		},
-		RunE: c.action(func(ctx context.Context) error {
-			err := c.planFill(ctx, size)
-			if err != nil {
-				return err
-			}
-			if c.usesManifests() {
-				return c.certifyManifests(ctx, manifests)
-			}
-			return c.certify(ctx)
-		}),
-	}
-	manifests.addTo(cmd, "deploy the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster, and test that Vault")
-	cmd.Flags().StringVar(&size, "fill", "", "first fill the Vault on the kind cluster with synthetic data to `SIZE`: the report.json of an audit, counts such as mounts=100,entities=200,leases=2000,data=30MB, or both")
-	addPatchesFlag(cmd)
-	c.useAs(cmd, "namespace", "Vault's `NAMESPACE` (default: "+stack.DefaultNamespace+" on the kind cluster; in your cluster, search for the only Vault)")
-	c.useAs(cmd, "output", "output `FORMAT`: text or json; json prints the report or the list, and moves the progress to standard error")
-	cmd.Flags().AddFlagSet(c.shared)
+	})
+}
+
+// runningChecks completes a command that runs the checks of a profile.
+func (c *Call) runningChecks(cmd *cobra.Command) *cobra.Command {
+	cmd.RunE = c.reporting(report.Report{}, func(ctx context.Context) error {
+		if err := c.planFill(ctx); err != nil {
+			return err
+		}
+		if c.usesManifests() {
+			return c.certifyManifests(ctx)
+		}
+		return c.certify(ctx)
+	})
+	c.addFlags(cmd, jobsByName[cmd.Name()])
+	flag.VisitAll(func(f *flag.Flag) {
+		if strings.HasPrefix(f.Name, "ginkgo.") {
+			hidden := pflag.PFlagFromGoFlag(f) // the value is Ginkgo's own variable
+			hidden.Hidden = true
+			cmd.Flags().AddFlag(hidden)
+		}
+	})
 	// This fails only for a flag that does not exist.
 	_ = cmd.RegisterFlagCompletionFunc("profile", cobra.FixedCompletions(profileNames(), cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("faults", completeFaults)
@@ -122,15 +128,14 @@ func (c *Call) certify(ctx context.Context) error {
 	switch {
 	case c.onUserCluster():
 		// A scheduled run and a program that reads the report still get a result.
-		if cmp.Or(opts.Webhook, opts.Pushgateway, opts.MetricsFile) == "" && c.output != formatJSON {
+		if cmp.Or(opts.Webhook, opts.Pushgateway, opts.MetricsFile) == "" && !c.JSON {
 			err = c.selection().CheckContext()
 		}
 	case c.cmd.Name() == auditName:
-		opts.Kubeconfig, err = c.Env.Kubeconfig()
-		if err != nil {
-			return usageErrorf("audit requires --context NAME or --kubeconfig FILE, because the kind cluster %s does not exist "+
-				"(`vaultproof up` creates it)", c.Cluster)
+		if err := c.requireCluster(); err != nil {
+			return err
 		}
+		opts.Kubeconfig, err = c.Env.Kubeconfig()
 	case opts.DryRun && opts.TargetFile == "" && opts.Namespace == stack.DefaultNamespace:
 		return c.printStackPlan(opts)
 	case opts.DryRun:
@@ -157,10 +162,11 @@ func (c *Call) runSuites(ctx context.Context, opts conformance.Options, tenants 
 		return coded{err, exitInfrastructure}
 	}
 	clients.Sleeper, clients.ReportOut = tenants, c.reportOut
-	if c.output == formatJSON {
+	if c.JSON {
 		clients.ReportOut = c.Out
 	}
 	verdict, err := run.Command(ctx, opts, clients)
+	c.published = err == nil || errors.Is(err, publish.ErrIncomplete)
 	if err != nil && (opts.DryRun || errors.Is(err, run.ErrDeclined)) && verdict != "" { // nothing ran
 		return coded{err, report.ExitCode(verdict)}
 	}
@@ -176,12 +182,8 @@ func (c *Call) runSuites(ctx context.Context, opts conformance.Options, tenants 
 // plan validates the options and their files, and returns what the run requires.
 func (c *Call) plan(given conformance.Options) (opts conformance.Options, n lifecycle.Needs, err error) {
 	opts = given
-	opts.Out, opts.Artifacts, opts.Verbose = c.Out, c.Artifacts, c.verbose
-	if c.output == formatJSON && !opts.List {
-		if opts.DryRun {
-			return opts, n, errors.New("--dry-run prints only text: omit --output json, or use --list")
-		}
-		opts.Out = c.stderr
+	if c.JSON && !opts.List && opts.DryRun {
+		return opts, n, errors.New("--dry-run prints only text: omit --output json, or use --list")
 	}
 	selected, err := run.Selected(opts)
 	if err != nil {
@@ -203,13 +205,13 @@ func (c *Call) plan(given conformance.Options) (opts conformance.Options, n life
 	if opts.TargetFile == "" {
 		opts.Namespace = cmp.Or(opts.Namespace, stack.DefaultNamespace)
 	}
-	opts.ClusterName = cmp.Or(opts.ClusterName, c.Cluster)
+	opts.ClusterName = cmp.Or(opts.ClusterName, c.Kind.Cluster)
 	opts.Registry = "" // the images are in the kind cluster's nodes, under their official names
 	return opts, lifecycle.NeedsOf(opts, selected), nil
 }
 
 // planFill reads --fill, and refuses it for a Vault that this command does not deploy.
-func (c *Call) planFill(ctx context.Context, size string) (err error) {
+func (c *Call) planFill(ctx context.Context) (err error) {
 	if !c.cmd.Flags().Changed("fill") {
 		return nil
 	}
@@ -218,7 +220,7 @@ func (c *Call) planFill(ctx context.Context, size string) (err error) {
 		return usageErrorf("--fill writes only to the test Vault that vaultproof deploys on its kind cluster: " +
 			"omit --kubeconfig, --context, --target and --namespace")
 	}
-	c.fill, err = lifecycle.PlanFill(ctx, size, c.usesManifests())
+	c.fill, err = lifecycle.PlanFill(ctx, c.Kind.Fill, c.usesManifests())
 	if err != nil {
 		return usageErrorf("--fill: %w", err)
 	}
@@ -227,13 +229,13 @@ func (c *Call) planFill(ctx context.Context, size string) (err error) {
 
 // localKind returns the kind cluster with the hardened stack or, if it is set, with a sandbox.
 func (c *Call) localKind(s *sandbox.Sandbox) *lifecycle.Kind {
-	return &lifecycle.Kind{Env: c.Env, Cluster: c.Cluster, Engine: c.Engine, Console: c.console, Sandbox: s, Fill: c.fill}
+	return &lifecycle.Kind{Env: c.Env, Cluster: c.Kind.Cluster, Engine: c.Kind.Engine, Console: c.console, Sandbox: s, Fill: c.fill}
 }
 
 // printStackPlan is the dry run for the hardened stack on the kind cluster, neither of which has to exist yet.
 func (c *Call) printStackPlan(opts conformance.Options) error {
-	opts.KindCluster = c.Cluster
-	seal, _, _ := strings.Cut(cmp.Or(c.seal, "shamir"), ":")
+	opts.KindCluster = c.Kind.Cluster
+	seal, _, _ := strings.Cut(cmp.Or(c.Kind.Seal, "shamir"), ":")
 	plan, err := run.PlanFor(opts, run.Clients{}, target.Traits{
 		Product: target.ProductVault, Version: images.KindVault, Storage: "raft", PerformanceMultiplier: 1, Replicas: 3, Zones: 3,
 		Seal: seal, Unsealer: "the bootstrap sidecar", Unsealing: target.UnsealDeclared, Bootstrap: true, ActiveRoute: true, Fence: true, Entrance: true,
@@ -241,7 +243,7 @@ func (c *Call) printStackPlan(opts conformance.Options) error {
 	if err != nil {
 		return err
 	}
-	plan.Context, plan.Vault = "kind-"+c.Cluster, "the hardened stack in namespace "+opts.Namespace
+	plan.Context, plan.Vault = "kind-"+c.Kind.Cluster, "the hardened stack in namespace "+opts.Namespace
 	plan.Notes = append(plan.Notes, "The run first creates the kind cluster and deploys the stack, unless they are up to date. The duration does not include that.")
 	return plan.Print(c.Out)
 }

@@ -18,7 +18,7 @@ import (
 func planOf(t *testing.T, args string) (opts conformance.Options, n lifecycle.Needs, err error) {
 	t.Helper()
 	c := callFor(t, "certify "+args)
-	c.Cluster = "vp"
+	c.Kind.Cluster = "vp"
 	return c.plan(c.options)
 }
 

@@ -74,9 +74,10 @@ func Main(args []string, stdout, stderr io.Writer) int {
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) (err error) {
 	defer func(args []string) { err = withoutSecrets(err, args) }(args)
 	c := newCall(stdout, stderr)
+	c.line = args
 	root := c.commandTree()
 	if len(args) == 0 || !strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
-		args, err = commandFirst(args)
+		args, err = commandFirst(root, args)
 		if err != nil {
 			return err
 		}

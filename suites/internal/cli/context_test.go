@@ -122,7 +122,7 @@ func callFor(t *testing.T, line string) *Call {
 	t.Helper()
 	c := newCall(io.Discard, io.Discard)
 	root := c.commandTree()
-	args, err := commandFirst(strings.Fields(line))
+	args, err := commandFirst(root, strings.Fields(line))
 	if err != nil {
 		t.Fatal(err)
 	}

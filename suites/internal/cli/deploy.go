@@ -58,7 +58,7 @@ Patches in the settings file:
 				_, err := fmt.Fprint(c.Out, installer.Example)
 				return err
 			}
-			opts.Flags = c.givenFlags()
+			opts.Flags, opts.DryRun = c.givenFlags(), c.options.DryRun
 			if printObjects {
 				opts.Objects, opts.Out = c.Out, c.stderr
 			}
@@ -76,7 +76,7 @@ Patches in the settings file:
 	}
 	cmd.Flags().StringVar(&opts.Settings, "config", "", "YAML `FILE` with the settings; see --example")
 	cmd.Flags().BoolVar(&example, "example", false, "print a commented settings file and exit")
-	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "print missing prerequisites and pending changes without deploying; temporary test pods may be started")
+	c.useAs(cmd, "dry-run", "print missing prerequisites and pending changes without deploying; temporary test pods may be started")
 	cmd.Flags().BoolVar(&opts.ForRestore, "for-restore", false,
 		"wait only until the pods run: with the keys of a lost Vault, they stay empty until you restore a snapshot; "+
 			"requires that Vault's version and seal")

@@ -68,7 +68,7 @@ func (c *Call) describe(ctx context.Context, write string) error {
 		return coded{err, exitInconclusive}
 	}
 	d.inapplicable = inapplicable(conformance.Checks(), d.traits)
-	if c.output == formatJSON {
+	if c.JSON {
 		err = printJSON(c.Out, d.asJSON())
 	} else {
 		err = d.print(c.Out)

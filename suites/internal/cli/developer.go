@@ -29,7 +29,7 @@ func (c *Call) developerCommands() []*cobra.Command {
 		command("tenant-kubeconfig", "Print the path of the tenant cluster's kubeconfig",
 			c.action(func(context.Context) error { return c.printValue(c.Env.Tenants().Kubeconfig()) }), "cluster"),
 		command("terraform", "Print the path of Terraform, and on a second line that of its provider mirror, if any", c.action(func(ctx context.Context) error {
-			found, err := c.Env.Terraform(ctx, c.Engine)
+			found, err := c.Env.Terraform(ctx, c.Kind.Engine)
 			return c.printValue(found.Path+"\n"+found.Mirror, err)
 		}), "engine", "images"),
 		c.pauseDuringCommand(),

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,26 +13,22 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 	"github.com/vaultproof/vaultproof/suites/internal/drill"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
-// keyForms summarizes what secretfile.ReadKeys accepts.
-const keyForms = "a file with one on each line, the output of 'vault operator init' or 'kubectl get secret', or a mounted Secret"
-
 // drillCall is the state of the command drill.
 type drillCall struct {
-	*upgradeCall
-	opts      drill.Options
-	manifests manifestFlags
-	keysFile  string
+	*Call
+	opts drill.Options
 }
 
 func (c *Call) drillCommand() *cobra.Command {
-	d := &drillCall{upgradeCall: &upgradeCall{Call: c}}
-	job := &cobra.Command{
-		Use:   "drill [BACKUP]",
+	d := &drillCall{Call: c}
+	cmd := &cobra.Command{
+		Use:   drillName + " [BACKUP]",
 		Short: "Restore a backup into an isolated copy, and answer GO or NO",
 		Long: `Restore a backup into an isolated copy, unseal it with your keys, and use it. Your Vault keeps running unchanged.
 The result has the backup's age, the recovery time and what was readable.
@@ -42,31 +37,14 @@ The result has the backup's age, the recovery time and what was readable.
 BACKUP is a Raft snapshot file, - for standard input, or a gs:// or s3:// prefix, whose newest snapshot is used.
 The hardened stack needs none. With --manifests, the drill runs on a local kind cluster, without your Vault.
 
-The report is written to latest-drill in the artifacts directory. With --verbose, this help also lists the
-less common flags.`,
+The report is written to latest-drill in the artifacts directory.`,
 		Example: `  vaultproof drill s3://backups/vault --context production -n vault --keys-file unseal.keys
   vaultproof drill nightly.snap --manifests vault.yaml --keys-file unseal.keys`,
+		Args: cobra.ArbitraryArgs,
+		RunE: d.checked(report.Report{Profile: drill.Profile, Upgrade: &report.Upgrade{}, Drill: &report.Drill{}}, d.validate, d.run),
 	}
-	cmd := &cobra.Command{}
-	flags := cmd.Flags()
-	flags.StringVar(&d.keysFile, "keys-file", "", "`PATH` of the unseal or recovery keys: "+keyForms+" (default: the key store, or sharesFile of --target)")
-	durationVar(flags, &d.opts.Rehearsal.MaxAge, "max-age", 0, "maximum age of the backup (default: backup.maxAge of --target, or 48h)")
-	flags.StringVar(&d.junit, "junit", "", "write the results as JUnit XML to `FILE`")
-	d.manifests.addTo(cmd, "take Vault's configuration from the rendered manifests in `PATH`, and run the drill on kind")
-	validateCopies := d.addCopyFlags(cmd, &d.opts.Rehearsal)
-	d.useAs(cmd, "accepted", "YAML `FILE` of accepted findings, of which only "+report.RehearseKeysID+" applies")
-	d.use(cmd, slices.Concat(clusterFlags, vaultFlags, tokenFlags)...)
-	d.use(cmd, "cluster-name", "evidence", "key", "images", "registry", "artifacts", "output")
-	validate := func() error {
-		if err := d.readOutputOptions(); err != nil {
-			return err
-		}
-		return errors.Join(validateCopies(), d.validate())
-	}
-	cmd.RunE = d.action(func(ctx context.Context) error { return d.execute(ctx, validate, d.run) })
-	callWithFlags(job, cmd, "context kubeconfig namespace keys-file max-age target manifests allow-seal-access timeout artifacts output")
-	job.Args = cobra.ArbitraryArgs
-	return job
+	c.useAs(cmd, "accepted", "YAML `FILE` of accepted findings, of which "+report.BackupAgeID+" and "+report.RehearseKeysID+" apply")
+	return c.addFlags(cmd, cmdline.Drill)
 }
 
 // validate checks the arguments, and reads the files that they name.
@@ -84,12 +62,15 @@ func (d *drillCall) validate() (err error) {
 		return err
 	}
 	copies := &d.opts.Rehearsal
-	copies.Registry, copies.ProberImage = d.Registry, d.options.ProberImage
-	if d.cmd.Flags().Changed("keys-file") {
-		copies.Keys, err = secretfile.ReadKeys("--keys-file", d.keysFile)
-		if err != nil {
-			return err
-		}
+	*copies, err = d.copyOptions()
+	if err == nil && d.options.KeysFile != "" {
+		copies.Keys, err = secretfile.ReadKeys("--keys-file", d.options.KeysFile)
+	}
+	if err != nil {
+		return err
+	}
+	if !d.onUserCluster() { // the Vault on kind has its own keys
+		d.options.KeysFile = ""
 	}
 	if _, err := d.targetOptions(); err != nil {
 		return err
@@ -108,7 +89,7 @@ func (d *drillCall) run(ctx context.Context) error {
 	if err := d.requireCluster(); err != nil {
 		return err
 	}
-	cluster := report.Target{Context: "kind-" + d.Cluster, Namespace: d.options.Namespace}
+	cluster := report.Target{Context: "kind-" + d.Kind.Cluster, Namespace: d.options.Namespace}
 	d.opts.Disposable = !d.onUserCluster()
 	if d.onUserCluster() {
 		cluster.Context = d.selection().ContextName()
@@ -117,11 +98,11 @@ func (d *drillCall) run(ctx context.Context) error {
 }
 
 func (d *drillCall) runFromManifests(ctx context.Context) error {
-	set, err := d.readManifests(d.manifests, manifestsFlag, d.manifests.path)
+	set, err := d.readManifests(manifestsFlag, d.Manifests.Path)
 	if err != nil {
 		return err
 	}
-	s, err := d.newSandbox(ctx, set, d.manifests, "")
+	s, err := d.newSandbox(ctx, set, "")
 	switch {
 	case err != nil:
 		return err
@@ -131,9 +112,9 @@ func (d *drillCall) runFromManifests(ctx context.Context) error {
 		return usageErrorf("--manifests requires --keys-file with the unseal keys of the backup")
 	}
 	d.Env.OmitChaosMesh(true)
-	about := report.Target{Cluster: d.Cluster, Context: "kind-" + d.Cluster, Namespace: s.Namespace()}
+	about := report.Target{Cluster: d.Kind.Cluster, Context: "kind-" + d.Kind.Cluster, Namespace: s.Namespace()}
 	r := drill.FromManifests(ctx, d.opts, about, func(use func(*target.Target)) error {
-		err := d.inSandbox(ctx, s, d.manifests, func() error {
+		err := d.inSandbox(ctx, s, func() error {
 			t, err := d.deploySandbox(ctx, s)
 			if err == nil {
 				use(t)
@@ -162,5 +143,6 @@ func (d *drillCall) deploySandbox(ctx context.Context, s *sandbox.Sandbox) (*tar
 
 // conclude writes and prints the report, and returns the exit code of its verdict.
 func (d *drillCall) conclude(ctx context.Context, r *report.Report) error {
-	return withVerdictCode(r, drill.Err(r), errors.Join(report.WriteUpgrade(d.Artifacts, r, ""), d.publish(ctx, r)))
+	outputErr := d.publish(ctx, r, func() error { return report.WriteUpgrade(d.Artifacts, r, "") })
+	return withVerdictCode(r, drill.Err(r), outputErr)
 }

@@ -36,7 +36,7 @@ Check IDs match in any case. No cluster is required.`,
 			if err != nil {
 				return err
 			}
-			if c.output == formatJSON {
+			if c.JSON {
 				return printJSON(c.Out, e)
 			}
 			return e.print(c.Out)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,71 +9,58 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 	"github.com/vaultproof/vaultproof/suites/internal/gate"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
-
-const gateName = "gate"
 
 // gateCall is the state of the command gate.
 type gateCall struct {
-	*upgradeCall
-	opts      gate.Options
-	manifests manifestFlags
-	kind      gate.Kind
-	base      string
-	accepted  []string
-	rollout   bool
+	*Call
+	opts gate.Options
+	kind gate.Kind
 }
 
 // gateCommand returns the command gate, which is also upgrade gate.
 func (c *Call) gateCommand() *cobra.Command {
-	g := &gateCall{upgradeCall: &upgradeCall{Call: c}}
-	job := &cobra.Command{
+	g := &gateCall{Call: c}
+	cmd := &cobra.Command{
 		Use:   gateName,
 		Short: "Test an upgrade on a copy of your Vault, and answer GO or NO",
 		Long: `Compare the manifests of a change, if you pass any. Then check your Vault for breaking changes, and rehearse the
 upgrade and the rollback on isolated copies. Your Vault keeps running unchanged.
 'vaultproof setup gate' prints the permissions that the gate requires.
 
-The report and the rollback script are written to latest-upgrade in the artifacts directory.
-With --verbose, this help also lists the less common flags.`,
-		Example: `  vaultproof gate --context staging --target target.yaml --to 2.0.4
+--certify, --kubernetes-version and --rollout run the new manifests on a local kind cluster.
+The report and the rollback script are written to latest-upgrade in the artifacts directory.`,
+		Example: `  vaultproof gate --context staging --token-file gate.token --keys-file unseal.keys --to 2.0.4
   vaultproof gate --manifests new.yaml --base old.yaml --certify
   vaultproof gate --manifests old.yaml --kubernetes-version 1.34`,
+		Args: noArgs,
+		// The gate reports a version that kind cannot start, where the other commands refuse it.
+		PreRun: func(*cobra.Command, []string) {
+			g.kind.Kubernetes, c.Kind.KubernetesVersion = c.Kind.KubernetesVersion, ""
+		},
+		RunE: g.checked(report.Report{Profile: "upgrade " + gateName, Upgrade: &report.Upgrade{}}, g.validate, g.run),
 	}
-	cmd := &cobra.Command{}
-	flags := cmd.Flags()
-	g.manifests.addTo(cmd, "`PATH` of the new rendered manifests (a file, a directory or -)")
-	flags.StringVar(&g.base, "base", "", "with --manifests, the `PATH` of the manifests that are deployed now")
-	flags.StringArrayVar(&g.accepted, "accepted", nil, "YAML `FILE` of accepted findings, for all steps; can be repeated")
-	flags.BoolVar(&g.opts.CheckOnly, "check-only", false, "omit the rehearsal, which requires Vault Community Edition on Raft")
-	flags.BoolVar(&g.rollout, rolloutFlag, false, "roll out --manifests over --base on kind, instead of testing your Vault")
-	g.addKindFlags(cmd)
-	g.addCheckFlags(cmd)
-	validateRehearsal := g.addRehearsalFlags(cmd, &g.opts.Rehearsal)
-	g.use(cmd, "write-accepted", "artifacts")
-	validate := func() error {
-		if err := g.validate(); err != nil {
-			return err
-		}
-		return validateRehearsal()
-	}
-	g.subcommand(cmd, validate, g.run)
-	flags.Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (default: the version in --manifests)"
-	return callWithFlags(job, cmd, "to context kubeconfig namespace token-file target manifests base kubernetes-version "+
-		"certify rollout check-only allow-seal-access accepted")
+	c.useAs(cmd, "accepted", "YAML `FILE` of accepted findings, for all steps; can be repeated")
+	c.useAs(cmd, "unseal", "on kind, unseal restarted pods instead of testing the unsealer in the manifests")
+	c.useAs(cmd, kubernetesVersionFlag, "`VERSION` of Kubernetes to upgrade to: run the manifests on kind with it, and drain each node")
+	return c.addFlags(cmd, cmdline.Gate)
 }
 
 // validate checks the flags, and reads the files that they name.
 func (g *gateCall) validate() error {
-	if err := g.validateKind(); err != nil {
+	g.opts.Check, g.opts.CheckOnly, g.kind.Certify = g.checkOptions(), g.Upgrade.CheckOnly, g.Upgrade.Certify
+	if err := cmp.Or(g.requireVersion(), g.validateKind()); err != nil {
 		return err
 	}
 	changed := g.cmd.Flags().Changed
@@ -81,34 +69,45 @@ func (g *gateCall) validate() error {
 		return errors.New("--manifests requires --base with the manifests that are deployed now")
 	case !g.usesManifests() && (changed("base") || changed("chart") || changed("release")):
 		return errors.New("--base, --chart and --release require --manifests")
-	case g.rollout && (g.opts.CheckOnly || g.usesKind()):
+	case g.Upgrade.Rollout && (g.opts.CheckOnly || g.usesKind()):
 		return errors.New("--rollout cannot be used with --check-only, --certify or --kubernetes-version: run the gate once for each")
-	case g.opts.CheckOnly && (changed(testCommandFlag) || changed(fromSnapshotFlag)):
+	case g.opts.CheckOnly && (changed("test-command") || changed("from-snapshot")):
 		return errors.New("--test-command and --from-snapshot apply to the rehearsal, which --check-only omits")
-	case g.manifests.path == "-" && g.base == "-":
+	case g.Manifests.Path == "-" && g.Manifests.Base == "-":
 		return errors.New("only one of --manifests and --base can be standard input: write the other to a file")
-	case g.options.Evidence != "" && !g.check.TestPod && !strings.Contains(g.check.To, "@"):
+	case g.options.Evidence != "" && !g.Upgrade.TestPod && !strings.Contains(g.Upgrade.To, "@"):
 		return errors.New("--evidence requires the digest of the new image, which only the test pod reveals: " +
 			"omit --test-pod=false, or pass --to IMAGE@sha256:…")
 	}
-	changes, err := upgrade.Changes(g.check.Changes)
+	changes, err := upgrade.Changes(g.Upgrade.Changes)
 	if err != nil {
 		return err
 	}
-	for _, path := range g.accepted {
+	for _, path := range g.flags.Given("accepted") {
 		accepted, err := upgrade.LoadAccepted(path, changes)
 		if err != nil {
 			return err
 		}
-		g.check.Acceptances = append(g.check.Acceptances, accepted...)
-	}
-	if path := g.options.WriteAccepted; path != "" {
-		if err := report.CheckAcceptedPath(path); err != nil {
-			return err
-		}
+		g.opts.Check.Acceptances = append(g.opts.Check.Acceptances, accepted...)
 	}
 	_, err = g.targetOptions()
-	return err
+	return cmp.Or(err, g.validateRehearsal())
+}
+
+func (g *gateCall) validateRehearsal() (err error) {
+	opts := &g.opts.Rehearsal
+	*opts, err = g.copyOptions()
+	if g.Upgrade.TestCommand != "" {
+		opts.Test = vaultcopy.Command(g.Upgrade.TestCommand, g.stderr) // standard output has only the result
+	}
+	opts.Snapshot = g.Upgrade.Snapshot
+	if err != nil || opts.Snapshot == "" {
+		return err
+	}
+	if err := cmp.Or(g.checkStdin(opts.Snapshot), snapshotfile.CheckPath(opts.Snapshot)); err != nil {
+		return fmt.Errorf("invalid --from-snapshot: %w", err)
+	}
+	return nil
 }
 
 func (g *gateCall) run(ctx context.Context) (err error) {
@@ -121,35 +120,34 @@ func (g *gateCall) run(ctx context.Context) (err error) {
 		return err
 	}
 	m := g.opts.Manifests
-	if m != nil && g.options.Evidence != "" && !g.rollout && g.check.To == "" && m.Upgrade.To == m.Upgrade.From {
+	if m != nil && g.options.Evidence != "" && !g.Upgrade.Rollout && g.Upgrade.To == "" && m.Upgrade.To == m.Upgrade.From {
 		return usageErrorf("--evidence attests the images of an upgrade, and these manifests do not change Vault's version: " +
 			"omit --evidence, or run `vaultproof failover --manifests PATH --evidence FILE`")
 	}
 	if g.usesKind() {
 		g.kind.Run, g.opts.Kind = g.runOnKind, &g.kind
 	}
-	g.opts.Check, g.opts.Find = g.check, g.find
+	g.opts.Find, g.opts.Context = g.find, g.options.Context
 	g.opts.Kubeconfig, _ = g.printedKubeconfig() // find reports why there is none
-	g.opts.Context, g.opts.Rehearsal.ProberImage = g.options.Context, g.options.ProberImage
 
 	result := gate.Run(ctx, g.opts)
-	outputErr := errors.Join(result.Write(g.Artifacts), g.publish(ctx, result.Report), g.writeAccepted(result.Report))
+	outputErr := g.publish(ctx, result.Report, func() error { return result.Write(g.Artifacts) })
 	return withVerdictCode(result.Report, gateError(result.Report), outputErr)
 }
 
 // compareManifests lints the new manifests against the deployed ones.
 func (g *gateCall) compareManifests(ctx context.Context) (*lint.Result, error) {
-	base, next, err := g.readChange(g.manifests, g.base)
+	base, next, err := g.readChange()
 	if err != nil {
 		return nil, err
 	}
-	opts := lint.Options{Base: base, Changes: g.check.Changes}
+	opts := lint.Options{Base: base, Changes: g.Upgrade.Changes}
 	// The tested Vault may be in another namespace than the manifests name.
 	if len(base.Vaults()) > 1 || len(next.Vaults()) > 1 {
 		opts.Target.Namespace = g.options.Namespace
 	}
 	g.kind.Manifests, g.kind.Namespace = next, opts.Target.Namespace
-	if g.rollout {
+	if g.Upgrade.Rollout {
 		g.opts.Rollout = func(ctx context.Context) (*rollout.Result, report.Target, error) { return g.rollOut(ctx, base, next) }
 	}
 	result, err := bounded.Work(ctx, inputTimeout, inputMemory, func() (*lint.Result, error) { return lint.Run(ctx, next, opts) })

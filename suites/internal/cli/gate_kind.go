@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
@@ -21,17 +20,6 @@ import (
 )
 
 const kubernetesVersionFlag, rolloutFlag = "kubernetes-version", "rollout"
-
-// addKindFlags adds the flags of the step on kind.
-func (g *gateCall) addKindFlags(cmd *cobra.Command) {
-	flags := cmd.Flags()
-	flags.BoolVar(&g.kind.Certify, certifyName, false, "also run the failover checks on kind with the new manifests; requires Docker")
-	// The shared flag refuses a version that kind cannot start, for which the gate must write a report.
-	flags.StringVar(&g.kind.Kubernetes, kubernetesVersionFlag, "",
-		"`VERSION` of Kubernetes to upgrade to: run the manifests on kind with it, and drain each node")
-	g.useAs(cmd, "unseal", "on kind, unseal restarted pods instead of testing the unsealer in the manifests")
-	g.use(cmd, "images", "trials", "budgets")
-}
 
 func (g *gateCall) usesKind() bool {
 	return g.usesManifests() && (g.kind.Certify || g.kind.Kubernetes != "")
@@ -63,7 +51,7 @@ func (g *gateCall) validateKind() error {
 			return fmt.Errorf("--%s requires --certify or --kubernetes-version", name)
 		}
 	}
-	if !g.rollout && (g.manifests.allowPrivileged || g.manifests.keep) {
+	if !g.Upgrade.Rollout && (g.Manifests.AllowPrivileged || g.Manifests.KeepSandbox) {
 		return errors.New("--allow-privileged and --keep-sandbox require --certify, --kubernetes-version or --rollout")
 	}
 	return nil
@@ -72,17 +60,18 @@ func (g *gateCall) validateKind() error {
 // kindOptions returns the options of the run on kind. It has nothing that refers to the user's cluster or Vault.
 func (g *gateCall) kindOptions(request gate.KindRun) conformance.Options {
 	opts := conformance.DefaultOptions()
-	opts.Profile, opts.RunChecks, opts.Acceptances = "failover", request.Checks, g.check.Acceptances
+	opts.Profile, opts.RunChecks, opts.Acceptances = "failover", request.Checks, g.opts.Check.Acceptances
 	opts.Trials, opts.Budgets, opts.Unseal = g.options.Trials, g.options.Budgets, g.options.Unseal
 	opts.Namespace, opts.NoSummary = g.kind.Namespace, true
+	opts.Out, opts.Artifacts, opts.Verbose = g.stderr, g.Artifacts, g.verbose
 	return opts
 }
 
 // runOnKind is certify --manifests for the gate.
 func (g *gateCall) runOnKind(ctx context.Context, request gate.KindRun) (tested *report.Report, err error) {
 	local := *g.Call
-	local.options, local.output = g.kindOptions(request), formatText
-	local.Out, local.vaultVersion, local.kubernetesVersion = g.stderr, request.VaultVersion, g.kind.Kubernetes
+	local.options, local.JSON = g.kindOptions(request), false
+	local.Out, local.Kind.VaultVersion, local.Kind.KubernetesVersion = g.stderr, request.VaultVersion, g.kind.Kubernetes
 	var saved bytes.Buffer
 	local.reportOut = &saved
 	local.Env, err = local.newEnvironment()
@@ -90,16 +79,16 @@ func (g *gateCall) runOnKind(ctx context.Context, request gate.KindRun) (tested 
 		return nil, err
 	}
 	err = local.Env.WithoutRecreating(ctx, func(env *environment.Environment) error {
-		local.Env, local.Cluster = env, env.Name()
+		local.Env, local.Kind.Cluster = env, env.Name()
 		plan, err := local.planSandbox(local.options)
 		if err != nil {
 			return err
 		}
-		s, err := local.newSandbox(ctx, g.kind.Manifests, g.manifests, request.VaultVersion)
+		s, err := local.newSandbox(ctx, g.kind.Manifests, request.VaultVersion)
 		if err != nil {
 			return err
 		}
-		return local.runInSandbox(ctx, s, g.manifests, plan)
+		return local.runInSandbox(ctx, s, plan)
 	})
 	if saved.Len() == 0 {
 		return nil, cmp.Or(err, errors.New("the run wrote no report"))

@@ -19,7 +19,7 @@ func (g *gateCall) rollOut(ctx context.Context, base, next *manifest.Set) (resul
 		}
 	}()
 	change := manifests.Rollout{Logf: logProgress}
-	change.Sandbox, err = g.newSandbox(ctx, base, g.manifests, "")
+	change.Sandbox, err = g.newSandbox(ctx, base, "")
 	if err != nil {
 		return nil, about, fmt.Errorf("--base: %w", err)
 	}
@@ -28,7 +28,7 @@ func (g *gateCall) rollOut(ctx context.Context, base, next *manifest.Set) (resul
 		return nil, about, fmt.Errorf("--manifests: %w", withSandboxCode(err))
 	}
 	g.Env.OmitChaosMesh(true)
-	err = g.inSandbox(ctx, change.Sandbox, g.manifests, func() error {
+	err = g.inSandbox(ctx, change.Sandbox, func() error {
 		if err := g.setUp(g.Env.UpWithoutStack)(ctx); err != nil {
 			return coded{err, exitInfrastructure}
 		}

@@ -63,12 +63,15 @@ func TestAKubernetesVersionThatKindLacksCannotTell(t *testing.T) {
 
 func TestGateDoesNotPassWithoutItsEvidence(t *testing.T) {
 	isolate(t)
-	for flags, want := range map[string]string{"": "do not change Vault's version", "--to 2.0.4": "no evidence was written"} {
+	for flags, want := range map[string]struct {
+		message string
+		code    int
+	}{"": {"do not change Vault's version", exitUsage}, "--to 2.0.4": {"no image digest is known", exitInfrastructure}} {
 		g, file := NewWithT(t), filepath.Join(t.TempDir(), "evidence.json")
 		_, _, err := execute(t, append(strings.Fields("gate "+flags), "--artifacts", t.TempDir(), "--evidence", file,
 			"--base", deployedManifests, "--manifests", deployedManifests)...)
-		g.Expect(err).To(MatchError(ContainSubstring(want)))
-		g.Expect(ExitCode(err)).To(Equal(exitUsage))
+		g.Expect(err).To(MatchError(ContainSubstring(want.message)))
+		g.Expect(ExitCode(err)).To(Equal(want.code))
 		g.Expect(file).NotTo(BeAnExistingFile())
 	}
 }

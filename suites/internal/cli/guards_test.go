@@ -51,7 +51,7 @@ func applyGuards(args []string) error {
 	for _, cmd := range allCommands(root) {
 		cmd.RunE = c.readFlags
 	}
-	args, err := commandFirst(args)
+	args, err := commandFirst(root, args)
 	if err != nil {
 		return err
 	}

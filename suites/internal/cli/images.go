@@ -71,7 +71,7 @@ image; use 'make install' for the rest. Each image has a CycloneDX SBOM as an OC
 			if only != "" {
 				opts.Only = strings.Split(only, ",")
 			}
-			opts.From, opts.VaultVersion, opts.Mode = c.Registry, c.vaultVersion, c.imageMode
+			opts.From, opts.VaultVersion, opts.Mode = c.Registry, c.Kind.VaultVersion, c.Kind.Images
 			opts.Builder, opts.Out = c.Env.Builder(), c.stderr
 			return withInstallerCode(installer.PushImages(ctx, opts))
 		}),

@@ -1,16 +1,18 @@
 package cli
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
+
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 )
 
-// This file has the commands of the main jobs. Most call a more general command, and have a shorter help.
+// The names of the jobs.
+const auditName, failoverName, gateName, drillName = "audit", "failover", "gate", "drill"
 
-const auditName, failoverName = "audit", "failover"
+var jobsByName = map[string]cmdline.Job{
+	auditName: cmdline.Audit, failoverName: cmdline.Failover, gateName: cmdline.Gate, drillName: cmdline.Drill,
+	certifyName: cmdline.Certify,
+}
 
 func (c *Call) auditCommand() *cobra.Command {
 	return c.withProfile(&cobra.Command{
@@ -19,10 +21,10 @@ func (c *Call) auditCommand() *cobra.Command {
 		Long: `Find what is insecure or about to break in a running Vault. The audit only reads, and does not test failover.
 'vaultproof setup audit' prints the permissions that it requires.
 
-This is 'certify --profile audit'. 'vaultproof certify --help' lists the less common flags.
-Without --context or --kubeconfig, it audits the Vault of 'vaultproof up'. It never deploys one.`,
+Without --context or --kubeconfig, it audits the Vault of 'vaultproof up'. It never deploys one.
+The report is written to latest in the artifacts directory.`,
 		Example: "  vaultproof audit --context production -n vault --token-file audit.token",
-	}, "context kubeconfig namespace token-file token-from-env target accepted write-accepted artifacts output")
+	})
 }
 
 func (c *Call) failoverCommand() *cobra.Command {
@@ -32,36 +34,29 @@ func (c *Call) failoverCommand() *cobra.Command {
 		Long: `Inject faults while clients write, and verify routing, unsealing, key custody and that no write is lost.
 All clients of the Vault see outages. 'vaultproof setup failover' prints the permissions that the test requires.
 
-This is 'certify --profile failover'. 'vaultproof certify --help' lists the less common flags.
-Without --context or --kubeconfig, it deploys and tests a Vault on a local kind cluster.`,
+Without --context or --kubeconfig, it deploys and tests a Vault on a local kind cluster: that of --manifests, or else
+the hardened one. The report is written to latest in the artifacts directory.`,
 		Example: `  vaultproof failover --context staging -n vault --token-file failover.token --dry-run
   vaultproof failover --manifests new.yaml
   vaultproof failover --context staging --token-file failover.token --faults zone-loss,stalled-disk --hold 10m`,
-	}, "context kubeconfig namespace token-file target manifests dry-run yes trials unseal faults hold prometheus")
+	})
 }
 
-// withProfile makes job call certify with the profile of the job's name.
-func (c *Call) withProfile(job *cobra.Command, shown string) *cobra.Command {
+// withProfile makes a job run the profile of its name. It accepts the flags of every profile, and shows its own.
+func (c *Call) withProfile(job *cobra.Command) *cobra.Command {
+	job.Args = noArgs
 	job.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Flags().Changed("profile") { // an audit must never inject faults
 			return usageErrorf("%s always runs the profile %[1]s: omit --profile, or use certify", cmd.Name())
 		}
 		return cmd.Flags().Set("profile", cmd.Name())
 	}
-	return callWithFlags(job, c.certifyCommand(), shown)
-}
-
-// callWithFlags makes job run the general command. It accepts all of that command's flags, but shows only some.
-func callWithFlags(job, general *cobra.Command, shown string) *cobra.Command {
-	job.Args, job.RunE = noArgs, general.RunE
-	general.Flags().VisitAll(func(f *pflag.Flag) {
-		own := *f // other commands share f
-		own.Hidden = !slices.Contains(strings.Fields(shown), f.Name)
-		job.Flags().AddFlag(&own)
-		complete, ok := general.GetFlagCompletionFunc(f.Name)
-		if ok {
-			_ = job.RegisterFlagCompletionFunc(f.Name, complete) // the flag exists
+	for _, f := range c.flags.All {
+		if f.TakenBy(cmdline.Certify) && !f.TakenBy(jobsByName[job.Name()]) {
+			hidden := *c.shared.Lookup(f.Name) // other commands show it
+			hidden.Hidden = true
+			job.Flags().AddFlag(&hidden)
 		}
-	})
-	return job
+	}
+	return c.runningChecks(job)
 }

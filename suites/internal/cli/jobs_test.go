@@ -2,23 +2,40 @@ package cli
 
 import (
 	"io"
+	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
 )
 
-func TestHelpOfAJobFitsOnOneScreen(t *testing.T) {
-	for _, job := range []string{auditName, failoverName, gateName, "drill"} {
-		t.Run(job, func(t *testing.T) {
-			g := NewWithT(t)
-			var help strings.Builder
-			g.Expect(Run(t.Context(), []string{job, "--help"}, &help, io.Discard)).To(Succeed())
-			g.Expect(strings.Count(help.String(), "\n")).To(BeNumerically("<=", 40))
-			g.Expect(help.String()).To(ContainSubstring("--context "))
-			g.Expect(help.String()).NotTo(ContainSubstring("--pushgateway"))
-		})
+// Each page is about one job, so that job's help must show every flag of a job that the page names.
+func TestHelpOfAJobHasTheFlagsOfItsPage(t *testing.T) {
+	for job, c := range map[string]struct{ page, ofOtherCommands string }{
+		auditName:    {"docs/audit.md", "--chart --profile"},
+		failoverName: {"FAILOVER.md", ""},
+		gateName:     {"UPGRADE.md", ""},
+		drillName:    {"docs/drill.md", "--from-snapshot --unseal"},
+	} {
+		g := NewWithT(t)
+		help, _, err := execute(t, job, "--help")
+		g.Expect(err).NotTo(HaveOccurred())
+		page, err := os.ReadFile("../../" + c.page)
+		g.Expect(err).NotTo(HaveOccurred())
+		for _, f := range newCall(io.Discard, io.Discard).flags.All {
+			name := "--" + f.Name
+			if regexp.MustCompile(name+`[^\w-]`).Match(page) && !slices.Contains(strings.Fields(c.ofOtherCommands), name) {
+				g.Expect(help).To(MatchRegexp(`(?m)^  (-., |    )`+name+` `), job)
+			}
+		}
 	}
+}
+
+func TestHelpOfAnAuditHasNoFlagForFaults(t *testing.T) {
+	help, _, _ := execute(t, auditName, "--help")
+	NewWithT(t).Expect(help).To(And(ContainSubstring("--context "), Not(MatchRegexp("--(trials|faults|manifests) "))))
 }
 
 func TestJobsDoNotHideTheFlagsOfOtherCommands(t *testing.T) {

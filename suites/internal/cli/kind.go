@@ -12,7 +12,7 @@ import (
 // kindCommands manage the local kind cluster.
 func (c *Call) kindCommands() []*cobra.Command {
 	return []*cobra.Command{
-		c.use(c.use(addPatchesFlag(&cobra.Command{
+		c.use(c.use(&cobra.Command{
 			Use:   "up",
 			Short: "Create the kind cluster and deploy the hardened Vault",
 			Long: `Create the kind cluster and deploy the hardened Vault, a test Secret Manager and Chaos Mesh.
@@ -20,7 +20,7 @@ Parts that are up to date are left unchanged. Requires Linux and Docker.`,
 			Example: "  vaultproof up",
 			Args:    noArgs,
 			RunE:    c.lockedAction(c.setUp(func(ctx context.Context) error { return c.Env.Up(ctx) })),
-		}), kindFlags...), "vault-version", "seal", "kubernetes-version"),
+		}, kindFlags...), "vault-version", "seal", "kubernetes-version", "patches"),
 		c.use(&cobra.Command{
 			Use:     "kubeconfig",
 			Short:   "Print the path of the kind cluster's kubeconfig",
@@ -80,11 +80,6 @@ func (c *Call) lockedAction(do func(context.Context) error) func(*cobra.Command,
 	})
 }
 
-func addPatchesFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().String("patches", "", "apply the patches in the settings `FILE` of 'deploy' to the hardened Vault on the kind cluster")
-	return cmd
-}
-
 // usePatches reads --patches, and refuses it for a Vault that the command does not deploy.
 func (c *Call) usePatches(ctx context.Context) error {
 	if !c.cmd.Flags().Changed("patches") {
@@ -95,7 +90,7 @@ func (c *Call) usePatches(ctx context.Context) error {
 		return usageErrorf("--patches changes only the hardened Vault on the kind cluster: " +
 			"omit --kubeconfig, --context, --manifests, --target and --namespace")
 	}
-	if err := c.Env.UsePatches(ctx, c.cmd.Flag("patches").Value.String()); err != nil {
+	if err := c.Env.UsePatches(ctx, c.Kind.Patches); err != nil {
 		return usageErrorf("--patches: %w", err)
 	}
 	return nil

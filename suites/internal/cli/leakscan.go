@@ -28,7 +28,7 @@ func (c *Call) leakscanCommand() *cobra.Command {
 		Use:   "leakscan",
 		Short: "Search the cluster for leaked unseal keys and tokens",
 		Long: `Search Kubernetes objects, container logs, the nodes' disks and the results of runs for the unseal keys
-and tokens in Vault's key store, in the token file and in sharesFile of the target file. The scan plants
+and tokens in Vault's key store, in the token file and in --keys-file. The scan plants
 a test secret in a Secret, a ConfigMap, an event and a pod, to prove that it can find one. If the scan is
 killed, 'vaultproof recover' removes them once they are an hour old.
 
@@ -84,7 +84,7 @@ func (c *Call) scanOptions(ctx context.Context, disks bool) (places.Options, err
 		return places.Options{}, fmt.Errorf("finding the Secret Manager server to search its log: %w", err)
 	}
 	if disks {
-		nodes, err := cluster.NewDisks(ctx, c.Cluster)
+		nodes, err := cluster.NewDisks(ctx, c.Kind.Cluster)
 		if err != nil {
 			return places.Options{}, err
 		}

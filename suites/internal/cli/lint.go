@@ -7,23 +7,15 @@ import (
 	"math"
 	"runtime/debug"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
-	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
-)
-
-// The formats that only lint has.
-const (
-	formatSARIF    format = "sarif"
-	formatMarkdown format = "markdown"
-	formatGitHub   format = "github"
+	"github.com/vaultproof/vaultproof/suites/internal/run/publish"
 )
 
 // lintMemory is the soft memory limit in bytes. Without it, the heap would grow to twice the size of the parsed input.
@@ -34,12 +26,11 @@ type lintCall struct {
 	*Call
 	opts   lint.Options
 	base   []string
-	chart  chartFlags
-	format format
+	format string
 }
 
 func (c *Call) lintCommand() *cobra.Command {
-	l := &lintCall{Call: c, format: formatText}
+	l := &lintCall{Call: c}
 	cmd := &cobra.Command{
 		Use:   "lint FILE|DIR|-...",
 		Short: "Check rendered manifests, without a cluster",
@@ -96,22 +87,17 @@ Exit codes: 0 no error, 1 an error, such as a configuration that was not seen, 2
 		RunE:    l.run,
 	}
 	flags := cmd.Flags()
-	flags.VarP(parsed(&l.format, parseLintFormat), "output", "o", "output `FORMAT`: text, json, sarif, markdown or github")
+	flags.StringVarP(&l.format, "output", "o", "text", "output `FORMAT`: text, json, sarif, markdown or github")
 	flags.StringArrayVar(&l.base, "base", nil, "`FILE` or directory of the manifests that are deployed now; marks the findings that the change introduces, adds the upgrade checks, and can be repeated")
 	flags.BoolVar(&l.opts.OnlyIntroduced, "only-introduced", false, "with --base, fail only for the findings that the change introduces")
-	flags.Var(parsed(&l.opts.FailOn, lint.ParseRisk), "fail-on", "lowest `RISK` that fails the run: data, outage, exposure or safeguard (default: any finding of a MUST check)")
-	flags.StringVar(&l.opts.To, "to", "", "`VERSION` or image to upgrade to; adds the upgrade checks")
-	flags.StringVar(&l.opts.Changes, "changes", "", "YAML `FILE` of Vault changes to check in addition to the built-in ones")
-	l.chart.addTo(cmd)
+	flags.Func("fail-on", "lowest `RISK` that fails the run: data, outage, exposure or safeguard (default: any finding of a MUST check)",
+		func(text string) (err error) {
+			l.opts.FailOn, err = lint.ParseRisk(text)
+			return err
+		})
+	c.useAs(cmd, "to", "`VERSION` or image to upgrade to; adds the upgrade checks")
 	c.useAs(cmd, "namespace", "`NAMESPACE` of the Vault to check, and of objects that have none (default: that of the only Vault)")
-	return c.use(cmd, "target", "accepted", "write-accepted")
-}
-
-func parseLintFormat(text string) (format, error) {
-	if slices.Contains([]format{formatText, formatJSON, formatSARIF, formatMarkdown, formatGitHub}, format(text)) {
-		return format(text), nil
-	}
-	return "", errors.New("must be text, json, sarif, markdown or github")
+	return c.use(cmd, "target", "accepted", "write-accepted", "changes", "chart", "release")
 }
 
 func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
@@ -130,8 +116,9 @@ func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
 	if _, err := bounded.Work(cmd.Context(), math.MaxInt64, inputMemory, func() (*lint.Result, error) { return result, l.print(result) }); err != nil {
 		return coded{err, exitInconclusive}
 	}
-	if err := l.writeAccepted(result.Report()); err != nil {
-		return err
+	outputs := publish.Outputs{WriteAccepted: l.options.WriteAccepted, Out: l.stderr}
+	if err := outputs.RecordFindings(result.Report()); err != nil {
+		return coded{err, exitUsage}
 	}
 	if result.Verdict == lint.Failed {
 		return coded{errors.New("the manifests have errors: fix them, or accept them with --write-accepted and --accepted"), exitFailed}
@@ -140,7 +127,10 @@ func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
 }
 
 func (l *lintCall) evaluate(cmd *cobra.Command, paths []string) (_ *lint.Result, err error) {
+	l.opts.To, l.opts.Changes = l.Upgrade.To, l.Upgrade.Changes
 	switch {
+	case !slices.Contains([]string{"text", "json", "sarif", "markdown", "github"}, l.format):
+		return nil, fmt.Errorf("invalid --output %q: must be text, json, sarif, markdown or github", l.format)
 	case len(paths) == 0:
 		return nil, fmt.Errorf("lint requires a file, a directory, or - for standard input%s", seeHelp(cmd))
 	case slices.Contains(paths, "-") && slices.Contains(l.base, "-"):
@@ -159,14 +149,14 @@ func (l *lintCall) evaluate(cmd *cobra.Command, paths []string) (_ *lint.Result,
 		return nil, fmt.Errorf("--namespace is %s, but the target file %s specifies %s: remove one of them", flag, l.options.TargetFile, file)
 	}
 	// The search of a repository does not know the target file.
-	l.chart.repositories = l.opts.Target.Namespace+l.opts.Target.StatefulSet+l.opts.Target.Deployment == ""
+	repositories := l.opts.Target.Namespace+l.opts.Target.StatefulSet+l.opts.Target.Deployment == ""
 	l.opts.Target.Namespace, l.opts.Accepted = cmp.Or(l.options.Namespace, l.opts.Target.Namespace), l.options.Accepted
-	set, err := l.read(l.chart, false, paths...)
+	set, err := l.read(repositories, false, paths...)
 	if err != nil {
 		return nil, err
 	}
 	if len(l.base) > 0 {
-		if l.opts.Base, err = l.read(l.chart, true, l.base...); err != nil {
+		if l.opts.Base, err = l.read(repositories, true, l.base...); err != nil {
 			return nil, fmt.Errorf("--base: %w", err)
 		}
 	}
@@ -180,28 +170,14 @@ func (l *lintCall) evaluate(cmd *cobra.Command, paths []string) (_ *lint.Result,
 func (l *lintCall) print(result *lint.Result) error {
 	result.Verbose = l.verbose
 	switch l.format {
-	case formatJSON:
+	case "json":
 		return printJSON(l.Out, result)
-	case formatSARIF:
+	case "sarif":
 		return result.WriteSARIF(l.Out, images.OwnVersion)
-	case formatMarkdown:
+	case "markdown":
 		return result.WriteMarkdown(l.Out)
-	case formatGitHub:
+	case "github":
 		return result.WriteGitHub(l.rawOut)
 	}
 	return result.WriteText(l.Out)
-}
-
-// writeAccepted writes the findings to the file of --write-accepted, if that flag is set.
-func (c *Call) writeAccepted(r *report.Report) error {
-	path := c.options.WriteAccepted
-	if path == "" {
-		return nil
-	}
-	n, err := report.WriteAccepted(path, r, time.Now())
-	if err != nil {
-		return coded{err, exitUsage}
-	}
-	_, _ = fmt.Fprintf(c.stderr, "Findings recorded in %s: %d. Set each owner and reason, then pass the file with --accepted.\n", path, n)
-	return nil
 }

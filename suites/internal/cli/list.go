@@ -27,7 +27,7 @@ func (c *Call) list(ctx context.Context, opts conformance.Options) error {
 	if c.cmd.Flags().Changed("profile") && len(opts.RunChecks) == 0 {
 		l.Profile = opts.Profile
 	}
-	if c.output == formatJSON {
+	if c.JSON {
 		return printJSON(c.Out, l)
 	}
 	if _, err := run.Command(ctx, opts, run.Clients{}); err != nil {

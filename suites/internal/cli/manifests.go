@@ -9,8 +9,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
@@ -24,29 +22,15 @@ import (
 
 const manifestsFlag = "manifests"
 
-// manifestFlags are the flags of the commands that run a user's manifests on the kind cluster.
-type manifestFlags struct {
-	path                  string
-	allowPrivileged, keep bool
-	chart                 chartFlags
-}
-
-func (m *manifestFlags) addTo(cmd *cobra.Command, usage string) {
-	cmd.Flags().StringVar(&m.path, manifestsFlag, "", usage)
-	cmd.Flags().BoolVar(&m.allowPrivileged, "allow-privileged", false, "with --manifests, also apply hostNetwork, hostPath, privileged containers and cluster-wide permissions; such pods can take over this machine")
-	cmd.Flags().BoolVar(&m.keep, "keep-sandbox", false, "with --manifests, leave Vault running afterward")
-	m.chart.addTo(cmd)
-}
-
 // usesManifests reports whether --manifests was given, even with an empty value.
 func (c *Call) usesManifests() bool { return c.cmd.Flags().Changed(manifestsFlag) }
 
 // readManifests reads the value of a flag.
-func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set, error) {
+func (c *Call) readManifests(flag, path string) (*manifest.Set, error) {
 	if path == "" {
 		return nil, usageErrorf("--%s is empty: set a file, a directory, or - for standard input", flag)
 	}
-	set, err := bounded.Work(c.cmd.Context(), inputTimeout, inputMemory, func() (*manifest.Set, error) { return c.read(m.chart, flag != manifestsFlag, path) })
+	set, err := bounded.Work(c.cmd.Context(), inputTimeout, inputMemory, func() (*manifest.Set, error) { return c.read(false, flag != manifestsFlag, path) })
 	if err != nil {
 		return nil, usageErrorf("--%s: %w", flag, asOneLine(err))
 	}
@@ -70,27 +54,27 @@ func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set,
 }
 
 // readChange reads the deployed and the new manifests. Without --base, they are the same.
-func (c *Call) readChange(m manifestFlags, basePath string) (base, next *manifest.Set, err error) {
+func (c *Call) readChange() (base, next *manifest.Set, err error) {
 	if c.cmd.Flags().Changed("base") {
-		base, err = c.readManifests(m, "base", basePath)
+		base, err = c.readManifests("base", c.Manifests.Base)
 	}
 	if err == nil {
-		next, err = c.readManifests(m, manifestsFlag, m.path)
+		next, err = c.readManifests(manifestsFlag, c.Manifests.Path)
 	}
 	return cmp.Or(base, next), next, err
 }
 
 // newSandbox plans a sandbox. If vaultVersion is empty, the manifests select the version.
-func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, m manifestFlags, vaultVersion string) (*sandbox.Sandbox, error) {
+func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, vaultVersion string) (*sandbox.Sandbox, error) {
 	s, err := sandbox.New(ctx, set, sandbox.Options{
-		Cluster: c.Cluster, Namespace: c.options.Namespace, AllowPrivileged: m.allowPrivileged,
-		Images: c.imageMode, Registry: c.Registry, VaultVersion: vaultVersion, Unseal: c.options.Unseal,
+		Cluster: c.Kind.Cluster, Namespace: c.options.Namespace, AllowPrivileged: c.Manifests.AllowPrivileged,
+		Images: c.Kind.Images, Registry: c.Registry, VaultVersion: vaultVersion, Unseal: c.options.Unseal,
 	})
 	return s, withSandboxCode(err)
 }
 
 // inSandbox locks the kind cluster, calls do, which deploys the sandbox, and removes the sandbox unless it is to be kept.
-func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlags, do func() error) error {
+func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, do func() error) error {
 	unlock, err := c.Env.Lock(ctx)
 	if err != nil {
 		return coded{err, exitInfrastructure}
@@ -103,7 +87,7 @@ func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlag
 	}
 	remove := fmt.Sprintf("%s delete namespace -l %s=%s", target.ClusterSelection{Kubeconfig: s.Kubeconfig()}.Kubectl(""),
 		cluster.SandboxLabel, s.Namespace())
-	if m.keep {
+	if c.Manifests.KeepSandbox {
 		slog.Info("the sandbox is kept, and the cluster's egress stays closed", "target", s.TargetFile(), "remove", remove)
 		return err
 	}
@@ -123,7 +107,7 @@ func withSandboxCode(err error) error {
 }
 
 // certifyManifests runs the suites on a Vault that it deploys from --manifests.
-func (c *Call) certifyManifests(ctx context.Context, m manifestFlags) error {
+func (c *Call) certifyManifests(ctx context.Context) error {
 	opts := c.options
 	if !c.cmd.Flags().Changed("profile") {
 		opts.Profile = "any" // the default profile is for the hardened stack
@@ -135,18 +119,18 @@ func (c *Call) certifyManifests(ctx context.Context, m manifestFlags) error {
 	if plan.opts.List {
 		return c.list(ctx, plan.opts)
 	}
-	set, err := c.readManifests(m, manifestsFlag, m.path)
+	set, err := c.readManifests(manifestsFlag, c.Manifests.Path)
 	if err != nil {
 		return err
 	}
-	s, err := c.newSandbox(ctx, set, m, c.vaultVersion)
+	s, err := c.newSandbox(ctx, set, c.Kind.VaultVersion)
 	if err != nil {
 		return err
 	}
 	if plan.opts.DryRun {
 		return s.PrintPlan(c.Out)
 	}
-	return c.runInSandbox(ctx, s, m, plan)
+	return c.runInSandbox(ctx, s, plan)
 }
 
 // sandboxPlan is a run of checks on a Vault that does not exist yet.
@@ -165,8 +149,8 @@ func (c *Call) planSandbox(opts conformance.Options) (plan sandboxPlan, err erro
 }
 
 // runInSandbox deploys a sandbox, runs the checks on it, and returns the exit code of the verdict.
-func (c *Call) runInSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlags, plan sandboxPlan) error {
-	return c.inSandbox(ctx, s, m, func() error {
+func (c *Call) runInSandbox(ctx context.Context, s *sandbox.Sandbox, plan sandboxPlan) error {
+	return c.inSandbox(ctx, s, func() error {
 		opts, tenants, err := c.localKind(s).Prepare(ctx, plan.opts, plan.needs)
 		if err != nil {
 			return withSandboxCode(err)
@@ -179,28 +163,18 @@ func (c *Call) runInSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestF
 // The limits for reading manifests, and for all of lint.
 const inputTimeout, inputMemory = 50 * time.Second, 4 << 30
 
-// chartFlags are the flags of the commands that can render their manifests from Helm values.
-type chartFlags struct {
-	chart, release string
-	// repositories searches a directory that is not one Vault for the commands of lint that check each.
-	repositories bool
-}
-
-func (f *chartFlags) addTo(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.chart, "chart", "", "render a values file, Flux HelmRelease or Argo CD Application with the local Helm chart at `PATH`")
-	cmd.Flags().StringVar(&f.release, "release", "", "with --chart, the release `NAME` for a values file (default vault), or the HelmRelease or Application to select")
-}
-
-// read reads manifests, and renders the values among them. Those of --base may be rendered already.
-func (c *Call) read(f chartFlags, base bool, paths ...string) (*manifest.Set, error) {
+// read reads manifests, and renders the values among them. Those of --base may be rendered already. With repositories,
+// it searches a directory that is not one Vault for the commands of lint that check each.
+func (c *Call) read(repositories, base bool, paths ...string) (*manifest.Set, error) {
+	m := c.Manifests
 	switch {
-	case f.chart == "" && c.cmd.Flags().Changed("chart"):
+	case m.Chart == "" && c.cmd.Flags().Changed("chart"):
 		return nil, usageErrorf("--chart is empty: set a chart's directory or archive, or omit the flag")
-	case f.chart == "" && f.release != "":
+	case m.Chart == "" && m.Release != "":
 		return nil, usageErrorf("--release requires --chart")
 	}
-	opts := helmchart.Options{Chart: f.chart, Release: f.release, Namespace: c.options.Namespace, Optional: base, Related: lint.Related}
-	if f.repositories && len(paths) == 1 && isDirectory(paths[0]) {
+	opts := helmchart.Options{Chart: m.Chart, Release: m.Release, Namespace: c.options.Namespace, Optional: base, Related: lint.Related}
+	if repositories && len(paths) == 1 && isDirectory(paths[0]) {
 		return helmchart.ReadRepository(c.cmd.Context(), opts, paths[0])
 	}
 	return helmchart.Read(c.cmd.Context(), c.cmd.InOrStdin(), opts, paths...)

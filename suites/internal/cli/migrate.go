@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/deploy/installer"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 )
 
 func (c *Call) migrateCommand() *cobra.Command {
@@ -29,6 +30,7 @@ What becomes of the source's settings:
   vaultproof migrate --context staging --config stack.yaml --from-snapshot old.snap --keys-file old.keys --dry-run`,
 		Args: noArgs,
 		RunE: c.action(func(ctx context.Context) error {
+			opts.Snapshot, opts.KeysFile, opts.DryRun = c.Upgrade.Snapshot, c.options.KeysFile, c.options.DryRun
 			if opts.Snapshot == "" || opts.KeysFile == "" {
 				return usageErrorf("--from-snapshot and --keys-file are required")
 			}
@@ -44,16 +46,15 @@ What becomes of the source's settings:
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&opts.Settings, "config", "", "YAML `FILE` with the settings; see 'deploy --example'")
-	flags.StringVar(&opts.Snapshot, "from-snapshot", "", "`FILE` from 'vault operator raft snapshot save', or - for standard input (required)")
-	flags.StringVar(&opts.KeysFile, "keys-file", "",
-		"`PATH` of the source's unseal keys: "+keyForms+" (required)")
+	c.useAs(cmd, "from-snapshot", "`FILE` from 'vault operator raft snapshot save', or - for standard input (required)")
+	c.useAs(cmd, "keys-file", "`PATH` of the source's unseal keys: "+cmdline.KeyForms+" (required)")
 	flags.StringVar(&opts.TokenFile, "admin-token-file", "",
 		"`FILE` with a token of the source that can update sys/generate-root/*; required from Vault 2.0")
 	flags.BoolVar(&opts.RevokeRootTokens, "revoke-root-tokens", false,
 		"in the new Vault, revoke the source's root tokens and their leases, but not their child tokens")
 	flags.BoolVar(&opts.RemoveAuditDevices, "remove-audit-devices", false, "in the new Vault, remove the source's audit devices")
 	flags.DurationVar(&opts.Timeout, "timeout", 30*time.Minute, "`DURATION` allowed for uploading and restoring the snapshot")
-	flags.BoolVar(&opts.DryRun, "dry-run", false, "verify the files and the prerequisites without deploying; temporary test pods may be started")
+	c.useAs(cmd, "dry-run", "verify the files and the prerequisites without deploying; temporary test pods may be started")
 	c.useAs(cmd, "namespace", stackNamespaceUsage)
 	return c.use(cmd, "kubeconfig", "context", "registry")
 }

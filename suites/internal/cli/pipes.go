@@ -2,10 +2,9 @@ package cli
 
 import (
 	"fmt"
-	"io/fs"
-	"os"
 
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
+	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
 )
 
 func isStdin(path string) bool { return path == snapshotfile.Stdin || path == "/dev/stdin" }
@@ -24,8 +23,7 @@ func (c *Call) checkStdin(backup string) error {
 // checkKubeconfigFiles refuses a pipe. client-go reads a kubeconfig several times, and no signal would end its wait.
 func (c *Call) checkKubeconfigFiles() error {
 	for _, path := range c.selection().Files() {
-		info, err := os.Stat(path)
-		if err == nil && (info.Mode()&fs.ModeNamedPipe != 0 || path == "/dev/stdin" && !info.Mode().IsRegular()) {
+		if secretfile.IsPipe(path) {
 			return fmt.Errorf("the kubeconfig %s is a pipe, but is read several times: write it to a file", path)
 		}
 	}

@@ -79,6 +79,7 @@ func TestUnusablePipesAreRefused(t *testing.T) {
 		migrateWithoutKeys + "--from-snapshot - --keys-file /dev/stdin":    "only one of the backup and --keys-file",
 		migrateLine + "--from-snapshot testdata/migrate/stack.yaml":        "decrypt or unpack it",
 		"gate --context a --manifests - --base testdata --from-snapshot -": "only one of the backup and --manifests",
+		"failover --unseal --keys-file " + namedPipe(t):                    "write the keys to a file",
 		"audit --kubeconfig " + namedPipe(t):                               "write it to a file",
 	} {
 		_, _, err := execute(t, strings.Fields(line+" --artifacts "+t.TempDir())...)

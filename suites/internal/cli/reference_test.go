@@ -96,7 +96,7 @@ func writeCommand(w io.Writer, cmd *cobra.Command) {
 	}
 	head := "\n| flag | default | description |\n| --- | --- | --- |\n"
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden && cmd.Name() != gateName && cmd.Name() != "drill" { // no other command lists their flags
+		if f.Hidden {
 			return
 		}
 		value, usage := pflag.UnquoteUsage(f)

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 )
@@ -37,7 +36,7 @@ func (c *Call) commandTree() *cobra.Command {
   vaultproof failover --context staging --token-file failover.token --dry-run
 
   # Test an upgrade on a copy
-  vaultproof gate --context staging --target target.yaml --to 2.0.4
+  vaultproof gate --context staging --token-file gate.token --keys-file unseal.keys --to 2.0.4
 
   # Restore a backup into a copy
   vaultproof drill nightly.snap --context production --keys-file unseal.keys`,
@@ -62,13 +61,6 @@ func (c *Call) commandTree() *cobra.Command {
 		"{{if .Runnable}}", "{{if and .Runnable .HasParent}}",
 	).Replace(root.UsageTemplate()))
 	root.SetFlagErrorFunc(flagError)
-	help := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		if c.verbose { // a job hides its less common flags
-			cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = false })
-		}
-		help(cmd, args)
-	})
 
 	addGroup(root, "Test a Vault:", c.auditCommand(), c.failoverCommand(), c.gateCommand(), c.drillCommand(),
 		c.lintCommand(), c.certifyCommand())
@@ -98,7 +90,7 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 func addHelpAndCompletion(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	child(root, "help").Args = func(_ *cobra.Command, topic []string) error {
-		_, err := commandFirst(topic)
+		_, err := commandFirst(root, topic)
 		return err
 	}
 	root.InitDefaultCompletionCmd()
@@ -167,7 +159,7 @@ func (c *Call) printVersion() error {
 		DefaultVault      string `json:"defaultVault"`
 		DefaultKubernetes string `json:"defaultKubernetes"`
 	}{images.OwnVersion, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH, images.DefaultVault, images.DefaultKubernetes}
-	if c.output == formatJSON {
+	if c.JSON {
 		return printJSON(c.Out, v)
 	}
 	_, err := fmt.Fprintf(c.Out, "vaultproof %s (%s, %s)\nBy default, deploys Vault %s in your cluster, and Kubernetes %s on kind.\n", v.Version, v.GoVersion, v.Platform, v.DefaultVault, v.DefaultKubernetes)

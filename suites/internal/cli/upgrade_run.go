@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,12 +15,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
+	"github.com/vaultproof/vaultproof/suites/internal/run/publish"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
-func (u *upgradeCall) runCommand() *cobra.Command {
-	opts := rollout.Options{Logf: logProgress}
+func (c *Call) runCommand() *cobra.Command {
+	opts := rollout.Options{Logf: logProgress, PodTimeout: 5 * time.Minute}
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Upgrade a Vault pod by pod, under load (changes your Vault)",
@@ -51,42 +54,40 @@ A dry run does not test the helper pod, the token's permissions for the load, or
 does not create the service account that reads the key store, so pass a token until a run has created it.`,
 		Example: "  vaultproof upgrade run --context staging --token-from-env --to 2.0.4",
 	}
-	u.addCheckFlags(cmd)
-	u.use(cmd, "accepted")
-	u.addLoadFlags(cmd, &opts.Outage, &opts.TestLogins)
+	c.use(cmd, "changes", "break-glass", "test-pod", "accepted")
+	c.addLoadFlags(cmd, &opts.Outage)
 	flags := cmd.Flags()
-	flags.BoolVar(&u.dryRun, "dry-run", false, "run the check, verify the preconditions and print the plan; do not change Vault or write any file")
+	c.useAs(cmd, "dry-run", "run the check, verify the preconditions and print the plan; do not change Vault or write any file")
 	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive, or if the default "+
 		"snapshot cannot be saved outside CI; the report records that")
-	durationVar(flags, &opts.PodTimeout, "pod-timeout", 5*time.Minute, "time for a new pod to become healthy before the upgrade stops")
+	durationVar(flags, &opts.PodTimeout, "pod-timeout", "`duration` for a new pod to become healthy before the upgrade stops")
 	flags.StringVar(&opts.Snapshot, "snapshot", "", "save the snapshot for a rollback to this new `FILE`; required if $CI is set (default: in ~/.local/state/vaultproof/snapshots, and none on the kind cluster)")
 	flags.BoolVar(&opts.Fault, "fault", false, "kill a pod while the versions are mixed; only on the kind cluster")
-	flags.Uint64Var(&opts.Seed, "seed", 0, "seed that selects which pod --fault kills, and when (default: from the clock)")
+	c.useAs(cmd, "seed", "seed that selects which pod --fault kills, and when (default: from the clock)")
 	validate := func() error {
-		if opts.Fault && u.onUserCluster() {
+		if opts.Fault && c.onUserCluster() {
 			return errors.New("--fault kills a pod and is allowed only on the kind cluster: it cannot be used with --kubeconfig or --context")
 		}
-		return u.check.CheckFiles()
+		opts.Check = c.checkOptions()
+		opts.Check.Accepted = c.options.Accepted
+		return opts.Check.CheckFiles()
 	}
-	return u.step(cmd, validate, func(ctx context.Context, t *target.Target) error {
-		kubeconfig, err := u.printedKubeconfig()
+	return c.step(cmd, validate, func(ctx context.Context, t *target.Target) error {
+		kubeconfig, err := c.printedKubeconfig()
 		if err != nil {
 			return coded{err, exitInfrastructure}
 		}
-		if opts.Seed == 0 {
-			opts.Seed = uint64(time.Now().UnixNano()) % 1_000_000
-		}
-		opts.Check, opts.DryRun = u.check, u.dryRun
-		t.Cluster = target.ClusterSelection{Kubeconfig: kubeconfig, Context: u.options.Context}
-		opts.Artifacts, opts.Disposable, opts.InCI = u.Artifacts, !u.onUserCluster(), os.Getenv("CI") != ""
-		opts.TestLogins = opts.TestLogins || opts.Disposable
-		result, err := rollout.Run(ctx, u.underLoad(t), opts)
-		return u.finishRollout(ctx, t, result, err)
+		opts.Seed, opts.DryRun = uint64(cmp.Or(c.options.Seed, time.Now().UnixNano()%1_000_000)), c.options.DryRun
+		t.Cluster = target.ClusterSelection{Kubeconfig: kubeconfig, Context: c.options.Context}
+		opts.Artifacts, opts.Disposable, opts.InCI = c.Artifacts, !c.onUserCluster(), os.Getenv("CI") != ""
+		opts.TestLogins = c.options.TestLogins || opts.Disposable
+		result, err := rollout.Run(ctx, c.underLoad(t), opts)
+		return c.finishRollout(ctx, t, result, err)
 	})
 }
 
-func (u *upgradeCall) watchCommand() *cobra.Command {
-	opts := rollout.WatchOptions{Logf: logProgress}
+func (c *Call) watchCommand() *cobra.Command {
+	opts := rollout.WatchOptions{Logf: logProgress, Timeout: time.Hour}
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Measure an upgrade that you perform with your own tools",
@@ -94,51 +95,56 @@ func (u *upgradeCall) watchCommand() *cobra.Command {
 The command ends when every pod runs the new version.`,
 		Example: "  vaultproof upgrade watch --context staging --token-from-env --to 2.0.4",
 	}
-	u.addLoadFlags(cmd, &opts.Outage, &opts.TestLogins)
-	durationVar(cmd.Flags(), &opts.Timeout, "timeout", time.Hour, "maximum time to wait for the new version")
-	return u.step(cmd, nil, func(ctx context.Context, t *target.Target) error {
-		opts.To, opts.TestLogins = u.check.To, opts.TestLogins || !u.onUserCluster()
-		result, err := rollout.Watch(ctx, u.underLoad(t), opts)
-		return u.finishRollout(ctx, t, result, err)
+	c.addLoadFlags(cmd, &opts.Outage)
+	durationVar(cmd.Flags(), &opts.Timeout, "timeout", "maximum `duration` to wait for the new version")
+	return c.step(cmd, func() error { return nil }, func(ctx context.Context, t *target.Target) error {
+		opts.To, opts.TestLogins = c.Upgrade.To, c.options.TestLogins || !c.onUserCluster()
+		result, err := rollout.Watch(ctx, c.underLoad(t), opts)
+		return c.finishRollout(ctx, t, result, err)
 	})
 }
 
 // step completes a subcommand that works on the StatefulSet of a running Vault.
-func (u *upgradeCall) step(cmd *cobra.Command, validate func() error, do func(context.Context, *target.Target) error) *cobra.Command {
-	return u.subcommand(cmd, validate, func(ctx context.Context) error {
-		if err := u.requireCluster(); err != nil {
+func (c *Call) step(cmd *cobra.Command, validate func() error, do func(context.Context, *target.Target) error) *cobra.Command {
+	cmd.Use, cmd.Args = cmd.Use+" --to VERSION", noArgs
+	c.useAs(cmd, "to", "`VERSION` or image to upgrade to, such as 2.0.4 (required)")
+	c.use(cmd, slices.Concat(clusterFlags, vaultFlags, tokenFlags)...)
+	c.use(cmd, "output", "artifacts", "junit", "evidence", "key", "cluster-name", "registry", "prober-image")
+	validateAll := func() error { return cmp.Or(c.requireVersion(), validate()) }
+	cmd.RunE = c.checked(report.Report{Profile: "upgrade " + cmd.Name()}, validateAll, func(ctx context.Context) error {
+		if err := c.requireCluster(); err != nil {
 			return err
 		}
-		t, err := u.findTarget(ctx)
+		t, err := c.findTarget(ctx)
 		if err != nil {
 			return coded{err, exitInfrastructure}
 		}
 		if t.Deployment != "" {
-			err := fmt.Errorf("this Vault runs as %s, and %s supports only a StatefulSet", t.Workload(), commandName(u.cmd))
+			err := fmt.Errorf("this Vault runs as %s, and %s supports only a StatefulSet", t.Workload(), commandName(c.cmd))
 			return coded{err, exitInfrastructure}
 		}
 		return do(ctx, t)
 	})
+	return cmd
 }
 
-func (u *upgradeCall) addLoadFlags(cmd *cobra.Command, outage *time.Duration, testLogins *bool) {
-	durationVar(cmd.Flags(), outage, "outage", 0, "longest acceptable outage for clients (default 8s, or 2m for a Vault that cannot fail over)")
-	cmd.Flags().BoolVar(testLogins, "test-logins", false, "log in at each Kubernetes auth mount before and after the upgrade, with a temporary role that grants nothing; always on for the kind cluster")
-	u.use(cmd, "prober-image", "artifacts")
+func (c *Call) addLoadFlags(cmd *cobra.Command, outage *time.Duration) {
+	durationVar(cmd.Flags(), outage, "outage", "longest acceptable `duration` of an outage for clients (default 8s, or 2m for a Vault that cannot fail over)")
+	c.useAs(cmd, "test-logins", "log in at each Kubernetes auth mount before and after the upgrade, with a temporary role that grants nothing; always on for the kind cluster")
 }
 
-func (u *upgradeCall) underLoad(t *target.Target) *measure.Vault {
+func (c *Call) underLoad(t *target.Target) *measure.Vault {
 	// The command never uses the cluster of the environment, and is itself the consent to its restarts.
-	return measure.On(t, measure.Options{Image: u.options.ProberImage, Artifacts: u.Artifacts, Yes: true})
+	return measure.On(t, measure.Options{Image: c.options.ProberImage, Artifacts: c.Artifacts, Yes: true})
 }
 
 func logProgress(format string, args ...any) { slog.Info(fmt.Sprintf(format, args...)) }
 
 // finishRollout prints and records the result of an upgrade, and returns its exit code.
-func (u *upgradeCall) finishRollout(ctx context.Context, t *target.Target, r *rollout.Result, failed error) error {
+func (c *Call) finishRollout(ctx context.Context, t *target.Target, r *rollout.Result, failed error) error {
 	if r != nil {
-		recordErr := u.recordRollout(ctx, t, r)
-		if err := u.printRollout(r); err != nil {
+		recordErr := c.recordRollout(ctx, t, r)
+		if err := c.printRollout(r); err != nil {
 			return err
 		}
 		if recordErr != nil && failed == nil {
@@ -154,11 +160,14 @@ func (u *upgradeCall) finishRollout(ctx context.Context, t *target.Target, r *ro
 	return withVerdictCode(r.Summary(), rolloutError(r), nil)
 }
 
-func (u *upgradeCall) printRollout(r *rollout.Result) error {
-	if u.output == formatJSON {
-		return printJSON(u.Out, r)
+func (c *Call) printRollout(r *rollout.Result) error {
+	if c.JSON {
+		return printJSON(c.Out, r)
 	}
-	return u.printSummary(r.Summary())
+	if c.verbose {
+		return report.VerboseSummary(c.Out, r.Summary())
+	}
+	return report.Summary(c.Out, r.Summary())
 }
 
 // rolloutError returns the last line of an upgrade that did not pass.
@@ -175,8 +184,8 @@ func rolloutError(r *rollout.Result) error {
 }
 
 // recordRollout writes the report to the artifacts, and to the files of --junit and --evidence.
-func (u *upgradeCall) recordRollout(ctx context.Context, t *target.Target, r *rollout.Result) error {
-	if u.dryRun {
+func (c *Call) recordRollout(ctx context.Context, t *target.Target, r *rollout.Result) error {
+	if c.options.DryRun {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // also after Ctrl-C
@@ -184,11 +193,13 @@ func (u *upgradeCall) recordRollout(ctx context.Context, t *target.Target, r *ro
 	// The report and the rollback matter most if the cluster fails, so only the evidence requires the images.
 	about, aboutErr := vaultversion.About(ctx, t)
 	evaluated := r.Report(about)
-	if err := r.WriteReport(u.Artifacts, evaluated); err != nil { // the output then has the rollback
+	if err := r.WriteReport(c.Artifacts, evaluated); err != nil { // the output then has the rollback
 		slog.Warn("cannot write the report", "error", err.Error())
 	}
-	if aboutErr != nil && u.options.Evidence != "" {
+	if aboutErr != nil && c.options.Evidence != "" {
 		return aboutErr
 	}
-	return u.record(ctx, evaluated)
+	c.published = true
+	outputs := publish.Outputs{JUnit: c.options.JUnit, Evidence: c.options.Evidence, Signer: c.signer, NoSummary: true}
+	return outputs.Publish(ctx, publish.Result{Report: evaluated})
 }

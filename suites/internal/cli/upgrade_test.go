@@ -35,7 +35,7 @@ func TestInvalidUpgradeArguments(t *testing.T) {
 		"an empty snapshot name":         {[]string{"gate", "--to", "2.0.4", "--from-snapshot", ""}, 2, "--from-snapshot is empty"},
 		"an empty test command":          {[]string{"gate", "--to", "2.0.4", "--test-command", ""}, 2, "--test-command is empty"},
 		"no such snapshot":               {[]string{"gate", "--to", "2.0.4", "--from-snapshot", "/nowhere"}, 2, "invalid --from-snapshot"},
-		"invalid timeout":                {[]string{"gate", "--to", "2.0.4", "--timeout", "7d"}, 2, "must be a positive duration"},
+		"invalid timeout":                {[]string{"gate", "--to", "2.0.4", "--timeout", "7d"}, 2, "must be a duration such as 10m, from 3m0s to 12h0m0s"},
 		"negative timeout":               {[]string{"run", "--to", "2.0.4", "--pod-timeout", "-5m"}, 2, "must be a positive duration"},
 		"no cluster":                     {[]string{"gate", "--to", "2.0.4"}, 2, "requires --context NAME or --kubeconfig FILE"},
 		"no such kubeconfig":             {[]string{"run", "--to", "2.0.4", "--kubeconfig", "/nowhere"}, 3, "/nowhere"},
@@ -78,8 +78,7 @@ func TestHelpOnAStep(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, c := range map[string]struct{ has, lacks []string }{
 		"upgrade -h":       {[]string{"gate        Test", "watch       Measure", "--to"}, []string{"-disks", "-force", "-digest"}},
-		"gate -h":          {[]string{"-check-only", "-rollout", "-accepted", "-namespace"}, []string{"-disks", "-force", "-timeout"}},
-		"gate -h -v":       {[]string{"-test-pod", "-evidence", "-timeout", "-output"}, []string{"-force", "-engine"}},
+		"gate -h":          {[]string{"-check-only", "-rollout", "-accepted", "-namespace", "-test-pod", "-evidence", "-timeout", "-output"}, []string{"-disks", "-force", "-engine"}},
 		"upgrade run -h":   {[]string{"-force", "-pod-timeout", "-outage duration", "-test-pod", "-accepted", "default 5m0s"}, []string{"-timeout"}},
 		"upgrade watch -h": {[]string{"-timeout", "-outage"}, []string{"-force"}},
 		"verify -h":        {[]string{"verify FILE --key PUBLIC.pem", "-profile", "-max-age", "-from", "-to", "-digest"}, []string{"-disks", "-test-pod"}},

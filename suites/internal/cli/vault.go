@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 
 	"k8s.io/client-go/rest"
@@ -12,7 +13,9 @@ import (
 // targetOptions returns the Vault that the flags select, after reading every file that they name.
 func (c *Call) targetOptions() (target.Options, error) {
 	o := c.options
-	opts := target.Options{Namespace: o.Namespace, ClusterName: c.Cluster, CustodyEndpoint: o.CustodyEndpoint, File: o.TargetFile}
+	opts := target.Options{
+		Namespace: o.Namespace, ClusterName: c.Kind.Cluster, CustodyEndpoint: o.CustodyEndpoint, File: o.TargetFile, KeysFile: o.KeysFile,
+	}
 	if uses(c.cmd, "token-file") {
 		opts.TokenFile, opts.TokenFromEnv = o.TokenFile, o.TokenFromEnv
 		if c.onUserCluster() { // the Vault on the kind cluster does not have the user's role
@@ -77,4 +80,29 @@ func (c *Call) printedKubeconfig() (string, error) {
 		return c.Env.Kubeconfig()
 	}
 	return runbook.Kubeconfig(c.selection())
+}
+
+// requireCluster fails if neither the user's cluster nor the kind cluster is available.
+func (c *Call) requireCluster() error {
+	if c.onUserCluster() {
+		return nil
+	}
+	if _, err := c.Env.Kubeconfig(); err != nil {
+		return usageErrorf("%s requires --context NAME or --kubeconfig FILE, because the kind cluster %s does not exist "+
+			"(`vaultproof up` creates it)", commandName(c.cmd), c.Kind.Cluster)
+	}
+	return nil
+}
+
+// findTarget finds the Vault, and names its cluster for the report.
+func (c *Call) findTarget(ctx context.Context) (*target.Target, error) {
+	t, err := c.findVault(ctx, c.options.DryRun)
+	if err != nil {
+		return nil, err
+	}
+	if c.onUserCluster() {
+		t.ClusterName = t.Config.Host
+	}
+	t.ClusterName = cmp.Or(c.options.ClusterName, t.ClusterName)
+	return t, nil
 }

@@ -38,7 +38,7 @@ With --from or --to, the default profile is "upgrade gate". A run that tested le
 	flags.StringVar(&requirement.Profile, "profile", "", "require a profile or upgrade step with this `NAME`, such as certify or \"upgrade check\" (required without --from or --to)")
 	flags.StringVar(&requirement.From, "from", "", "require an upgrade from this `VERSION`, such as 1.21.1")
 	flags.StringVar(&requirement.To, "to", "", "require an upgrade to this `VERSION`, such as 2.0.4")
-	durationVar(flags, &requirement.MaxAge, "max-age", 0, "maximum age of the evidence, such as 24h (default: any age)")
+	durationVar(flags, &requirement.MaxAge, "max-age", "maximum `duration` since the run, such as 24h (default: any age)")
 	c.useAs(cmd, "key", "PEM `FILE` with the signer's Ed25519 or ECDSA public key (required)")
 	return cmd
 }

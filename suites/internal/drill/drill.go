@@ -16,8 +16,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
-// profile identifies a drill in its report and its evidence, which must not count as that of an upgrade.
-const profile = "restore drill"
+// Profile identifies a drill in its report and its evidence, which must not count as that of an upgrade.
+const Profile = "restore drill"
 
 // DefaultMaxAge lets a daily backup be late, but not stop.
 const DefaultMaxAge = 48 * time.Hour
@@ -113,8 +113,13 @@ func (d *drill) report(ctx context.Context, result *vaultcopy.Result, err error)
 	if result == nil && ctx.Err() != nil {
 		r.Interrupted = context.Cause(ctx).Error()
 	}
+	for _, a := range d.Rehearsal.Accepted {
+		if a.Check == report.BackupAgeID { // a failed restore cannot be accepted
+			r.Accepted = append(r.Accepted, a)
+		}
+	}
 	r.Remarks = append(d.notes, r.Remarks...)
-	r.RunID, r.Profile, r.Target = vaultcopy.DrillID+"-"+d.started.UTC().Format("20060102t150405"), profile, d.about
+	r.RunID, r.Profile, r.Target = vaultcopy.DrillID+"-"+d.started.UTC().Format("20060102t150405"), Profile, d.about
 	r.Started, r.Ended, r.Drill.FromManifests = d.started, time.Now(), d.Rehearsal.InSandbox
 	report.Judge(r, nil)
 	return r

@@ -43,3 +43,27 @@ func TestADrillIsNotEvidenceOfAnUpgrade(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOldBackupCanBeAcceptedButNotAFailedRestore(t *testing.T) {
+	for name, c := range map[string]struct {
+		accepted []string
+		refused  []vaultcopy.Hit
+		want     report.Answer
+	}{
+		"not accepted":     {nil, nil, report.No},
+		"accepted":         {[]string{report.BackupAgeID}, nil, report.Go},
+		"a failed restore": {[]string{report.BackupAgeID, vaultcopy.DrillID}, []vaultcopy.Hit{{What: "it is truncated"}}, report.No},
+	} {
+		d := &drill{started: time.Now()}
+		for _, id := range c.accepted {
+			d.Rehearsal.Accepted = append(d.Rehearsal.Accepted, report.Acceptance{Check: id, Until: "2999-01-01"})
+		}
+		r := d.report(t.Context(), &vaultcopy.Result{
+			From: "1.21.4", Drill: true, Back: vaultcopy.Trial{Version: "1.21.4", Open: 12, Whole: 30, Refused: c.refused},
+			Backup: &vaultcopy.Backup{File: "nightly.snap", Taken: time.Now(), AgeSeconds: 9 * 3600, MaxAgeSeconds: 3600},
+		}, nil)
+		if r.Answer() != c.want {
+			t.Errorf("%s: the answer is %s, want %s", name, r.Answer(), c.want)
+		}
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -15,13 +14,12 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/run/baseline"
-	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
+	"github.com/vaultproof/vaultproof/suites/internal/run/publish"
 )
 
-// archive is the artifacts directory. It provides the earlier runs, and saves and announces the report of this one.
+// archive is the artifacts directory. It provides the earlier runs, and publishes the report of this one.
 type archive struct {
 	plan    *planner
 	started time.Time
@@ -38,83 +36,18 @@ func (a *archive) compare(r *report.Report) {
 	r.Trend = a.trend(r)
 }
 
-// save writes the report and the evidence. It revokes a passing verdict if that fails.
-func (a *archive) save(ctx context.Context, r *report.Report, dir string, events []timeline.Event) error {
-	artifacts := a.plan.opts.Artifacts
-	save := func() error {
-		return errors.Join(report.Write(dir, r, events), report.Link(artifacts, r.RunID))
-	}
-	var errs []error
-	for _, write := range []func() error{save, func() error { return a.certifyImages(ctx, r) }} {
-		err := write()
-		errs = append(errs, err)
-		revoked := revokeIfUnsaved(r, err)
-		if revoked {
-			_ = save() // the saved files must show the revoked verdict; the cause is already in errs
-		}
-	}
-	report.RefreshHistory(artifacts)
-	return errors.Join(errs...)
-}
-
-// announce prints the summary, writes the accepted findings and notifies the receivers of the result.
-func (a *archive) announce(ctx context.Context, r *report.Report, dir string) (err error) {
-	opts := a.plan.opts
-	switch {
-	case opts.NoSummary:
-	case a.plan.verbose():
-		err = report.VerboseSummary(opts.Out, r)
-	default:
-		err = report.Summary(opts.Out, r)
-	}
-	err = errors.Join(err, a.writeAccepted(r))
-	placesOf(opts).Notify(ctx, r, a.earlier, filepath.Join(dir, report.HTMLFile))
-	return err
-}
-
-// writeAccepted writes the findings of a run to the --write-accepted file. It writes nothing for an incomplete run,
-// which may have missed findings.
-func (a *archive) writeAccepted(r *report.Report) error {
-	if a.plan.opts.WriteAccepted == "" {
-		return nil
-	}
-	if r.Broken != "" || r.Interrupted != "" {
-		slog.Warn("--write-accepted: no file was written, because the run did not complete")
-		return nil
-	}
-	n, err := report.WriteAccepted(a.plan.opts.WriteAccepted, r, r.Ended)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(a.plan.opts.Out, "Findings recorded in %s: %d. Set each owner and reason, then pass the file with --accepted.\n",
-		a.plan.opts.WriteAccepted, n)
-	return err
-}
-
-// copyReport copies the stored report, which is already redacted, to out, unless that is nil.
-func copyReport(out io.Writer, dir string) error {
-	if out == nil {
-		return nil
-	}
-	text, err := os.ReadFile(filepath.Join(dir, report.JSONFile))
-	if err == nil {
-		_, err = out.Write(text)
-	}
-	if err != nil {
-		return fmt.Errorf("printing the report: %w", err)
-	}
-	return nil
-}
-
-// revokeIfUnsaved withdraws a passing verdict if part of the results could not be saved, and reports whether it did.
-// The evidence, metrics and webhook must agree with the exit code.
-func revokeIfUnsaved(r *report.Report, unwritten error) bool {
-	if unwritten == nil || report.ExitCode(r.Verdict) != 0 {
-		return false
-	}
-	r.Broken = "cannot save the results: " + unwritten.Error()
-	report.Judge(r, r.Required)
-	return true
+// publish saves and delivers the report. unsaved is an earlier failure to store the run's evidence.
+func (a *archive) publish(ctx context.Context, r *report.Report, rec *recorder, unsaved error) error {
+	outputs := publish.Outputs{OutputOptions: a.plan.opts.OutputOptions, Signer: a.signer, JSON: rec.vault.clients.ReportOut}
+	outputs.Verbose = a.plan.verbose()
+	return outputs.Publish(ctx, publish.Result{
+		Report: r, Dir: rec.dir, Unsaved: unsaved, Earlier: a.earlier,
+		EvidenceProfile: profileInEvidence(r.Profile, a.plan.globs, conformance.Checks()),
+		Save: func() error {
+			defer report.RefreshHistory(outputs.Artifacts)
+			return errors.Join(report.Write(rec.dir, r, rec.log.Events()), report.Link(outputs.Artifacts, r.RunID))
+		},
+	})
 }
 
 // readEarlier reads the earlier runs of this profile. It must precede dropOld, which may delete all of them.
@@ -138,22 +71,6 @@ func (a *archive) trend(r *report.Report) *report.Trend {
 		trend.Enforced = a.plan.opts.FailOnSlowdown
 	}
 	return trend
-}
-
-// certifyImages writes the evidence file, if one was requested.
-func (a *archive) certifyImages(ctx context.Context, r *report.Report) error {
-	if a.plan.opts.Evidence == "" {
-		return nil
-	}
-	attested := *r
-	attested.Profile = profileInEvidence(r.Profile, a.plan.globs, conformance.Checks())
-	err := evidence.Write(ctx, a.plan.opts.Evidence, a.signer, &attested)
-	if errors.Is(err, evidence.ErrNoDigest) && r.Verdict != report.Certified {
-		// The run ended before it saw an image.
-		slog.Warn("no evidence file was written for this run", "reason", err.Error())
-		return nil
-	}
-	return err
 }
 
 // profileInEvidence returns the name of a profile with these globs. A custom profile that replaces a built-in one and

@@ -10,7 +10,7 @@
 //   - changes unseals pods with --unseal, and pauses the tenant cluster.
 //   - recorder keeps the timeline, the history and the evidence.
 //   - results collects what the checks found, and applies the accepted failures.
-//   - reporter builds the report, and archive compares, saves and announces it.
+//   - reporter builds the report, and archive compares and publishes it.
 //
 // [Manifests] needs only a checker. [StartObserver], for the library, adds the gates, the monitors and the reporter.
 package run

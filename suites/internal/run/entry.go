@@ -24,6 +24,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 )
 
 // reserve is the time kept for the cleanup and the report before the deadline of "go test -timeout", which kills the
@@ -123,7 +124,7 @@ func (u *suite) runSpecs(config types.SuiteConfig, reporter types.ReporterConfig
 // compiled test binary can gate a release ("go test" itself reports every nonzero code as 1). If vaultproof flags
 // were given and no check ran, the exit code is nonzero.
 func Main(m *testing.M) int {
-	registerFlags(flag.CommandLine)
+	cmdline.Register(flag.CommandLine, cmdline.Suites)
 	return exitCode(m.Run(), lastVerdict, flag.CommandLine)
 }
 
@@ -131,7 +132,7 @@ func Main(m *testing.M) int {
 func exitCode(code int, verdict report.Verdict, set *flag.FlagSet) int {
 	enabled := func(name string) bool { return set.Lookup(name).Value.String() == "true" }
 	switch {
-	case verdict == "" && code == 0 && runRequested(set) && !withoutChecks() && !enabled("list") && !enabled("dry-run"):
+	case verdict == "" && code == 0 && cmdline.RunRequested(set) && !withoutChecks() && !enabled("list") && !enabled("dry-run"):
 		slog.Error("vaultproof flags were given, but no check ran: " +
 			"remove the go test flags -run and -skip, which select tests, and select checks with --run-checks")
 		return report.ExitCode(report.Infrastructure)

@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/catalog"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 )
 
 // gameDayCheck injects the faults of --faults, after gameDayRehearsal has shown that a restarted pod returns.
@@ -42,8 +43,8 @@ func checkGameDay(o conformance.Options) error {
 	switch held := heldFaults(day); {
 	case day.Hold > 0 && held == 0:
 		return errors.New("--hold requires --faults with a fault that lasts, such as zone-loss")
-	case day.Hold*time.Duration(held) > longestWalk:
-		return fmt.Errorf("the faults would last more than %s in total: shorten --hold", longestWalk)
+	case day.Hold*time.Duration(held) > cmdline.LongestWalk:
+		return fmt.Errorf("the faults would last more than %s in total: shorten --hold", cmdline.LongestWalk)
 	case len(day.Faults) > 0 && o.Trials > 1:
 		return errors.New("--faults injects each fault once: omit --trials, and repeat a name to repeat its fault")
 	case len(day.ExpectAlerts) > 0 && (len(day.Faults) == 0 || o.Prometheus == ""):

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 )
 
 // This program defines a flag with the same name as a flag of a run, and has no TestMain.
@@ -17,8 +19,8 @@ var (
 
 // TestVault is the test with which such a program runs the checks.
 func TestVault(t *testing.T) {
-	opts, err := OptionsFromFlags()
-	if errors.Is(err, ErrNotAsked) {
+	opts, err := cmdline.TestOptions(flag.CommandLine)
+	if errors.Is(err, cmdline.ErrNotAsked) {
 		t.Skip(err)
 	}
 	if err != nil {

@@ -60,9 +60,3 @@ func TestTheHistoryOfAnInterruptedRunShowsLostWrites(t *testing.T) {
 			gomega.And(gomega.HaveField("Name", report.Writes), gomega.HaveField("Status", c.want))), name)
 	}
 }
-
-func TestACommaInASelectorSeparatesNoAlerts(t *testing.T) {
-	var list []string
-	listFlag(&list, "expect-alerts", "").read(`A, zone-loss=B{a=~"x{1,2},}", b="\""},,C`)
-	gomega.NewWithT(t).Expect(list).To(gomega.HaveExactElements("A", `zone-loss=B{a=~"x{1,2},}", b="\""}`, "C"))
-}

@@ -39,15 +39,9 @@ func (rn *runner) finish(ctx context.Context) (report.Verdict, error) {
 	r := rn.judge()
 	rn.addAlerts(ctx, r.Faults)
 	rn.addChartFix(ctx, r)
-	revokeIfUnsaved(r, unsaved)
-
-	unsaved = errors.Join(unsaved, rn.archive.save(ctx, r, rn.recorder.dir, rn.recorder.log.Events()))
 	rn.checker.progress.stop()
-	unsaved = errors.Join(unsaved, rn.archive.announce(ctx, r, rn.recorder.dir))
-	if unsaved != nil {
-		return r.Verdict, fmt.Errorf("saving the results in %s: %w", rn.recorder.dir, unsaved)
-	}
-	return r.Verdict, nil
+	err := rn.archive.publish(ctx, r, rn.recorder, unsaved)
+	return r.Verdict, err
 }
 
 // judge returns the report with its verdict.

@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 )
 
@@ -114,14 +115,14 @@ var write = testutil.WriteFile
 
 func flags(t *testing.T, args ...string) (conformance.Options, error) {
 	t.Helper()
-	return optionsFrom(parsed(t, args...))
+	return cmdline.TestOptions(parsed(t, args...))
 }
 
 func parsed(t *testing.T, args ...string) *flag.FlagSet {
 	t.Helper()
 	set := flag.NewFlagSet("test", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
-	registerFlags(set)
+	cmdline.Register(set, cmdline.Suites)
 	if err := set.Parse(args); err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +130,7 @@ func parsed(t *testing.T, args ...string) *flag.FlagSet {
 }
 
 func TestFlags(t *testing.T) {
-	if _, err := flags(t); !errors.Is(err, ErrNotAsked) {
+	if _, err := flags(t); !errors.Is(err, cmdline.ErrNotAsked) {
 		t.Errorf("without flags: %v, want ErrNotAsked", err)
 	}
 	o, err := flags(t, "-kubeconfig", "k", "-profile", "smoke", "-run-checks", "ACT-*, RES-01", "-seed", "7", "-trials", "3", "-list", "-target", "vault.yaml", "-prober-image", "registry.test/prober:v1")
@@ -168,11 +169,11 @@ func TestFlagsOfTheImportingProgramDoNotStartARun(t *testing.T) {
 	for name, asks := range map[string]bool{"seed": false, "list": false, "kubeconfig": true, "namespace": true} {
 		set := flag.NewFlagSet("test", flag.ContinueOnError)
 		set.String(name, "", "of this program")
-		registerFlags(set)
+		cmdline.Register(set, cmdline.Suites)
 		if err := set.Parse([]string{"-" + name, "1"}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := optionsFrom(set); errors.Is(err, ErrNotAsked) == asks {
+		if _, err := cmdline.TestOptions(set); errors.Is(err, cmdline.ErrNotAsked) == asks {
 			t.Errorf("the program's own -%s: %v, want a run: %t", name, err, asks)
 		}
 	}
@@ -185,7 +186,7 @@ func TestPositionalArgumentsAreRejected(t *testing.T) {
 		`"true"`: {"-kubeconfig", "k", "-list", "true"},
 		`"b"`:    {"-kubeconfig", "k", "-run-checks", "a", "b", "-baseline", "report.json"},
 	} {
-		if _, err := flags(t, args...); err == nil || errors.Is(err, ErrNotAsked) || !strings.Contains(err.Error(), "unexpected argument "+word) {
+		if _, err := flags(t, args...); err == nil || errors.Is(err, cmdline.ErrNotAsked) || !strings.Contains(err.Error(), "unexpected argument "+word) {
 			t.Errorf("%q: %v, want %s refused", args, err, word)
 		}
 	}

@@ -227,6 +227,5 @@ func (u *suite) finish() {
 		s.monitors.finish(s.prepareCheck)
 		s.repeatAfterFaults(registry.Checks)
 		u.verdict, u.err = s.finish(context.Background())
-		u.err = errors.Join(u.err, copyReport(u.clients.ReportOut, s.recorder.dir))
 	})
 }

@@ -36,7 +36,9 @@ var (
 
 // ManifestIDs returns the IDs that the findings of [CheckManifests], [Check] and a rehearsal can have.
 func ManifestIDs(changes []Change) []string {
-	ids := slices.Concat(reservedIDs, []string{ImmutableID, downgradeID, report.RehearseNewID, report.RehearseBackID, report.RehearseKeysID})
+	ids := slices.Concat(reservedIDs, []string{
+		ImmutableID, downgradeID, report.RehearseNewID, report.RehearseBackID, report.RehearseKeysID, report.BackupAgeID,
+	})
 	for _, c := range changes {
 		ids = append(ids, c.ID)
 	}

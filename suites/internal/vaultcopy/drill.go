@@ -73,7 +73,7 @@ func (b *Backup) ageChecks() []report.Check {
 		return nil
 	}
 	limit := seconds(b.MaxAgeSeconds)
-	c := report.UpgradeCheck("backup-age", "the backup is at most "+limit+" old", "", "")
+	c := report.UpgradeCheck(report.BackupAgeID, "the backup is at most "+limit+" old", "", "")
 	c.Area = "restore"
 	if b.outdated() {
 		c.Status, c.Reason = report.Failed, fmt.Sprintf("it is %s old, and the limit is %s", seconds(math.Ceil(b.AgeSeconds)), limit)

@@ -14,7 +14,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
-	"github.com/vaultproof/vaultproof/suites/internal/run"
+	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
 )
 
 // StartFailed is true if a requested run could not start. suites.Main turns it into an exit code.
@@ -89,8 +89,8 @@ func packagePath(dir string) string {
 // user expects them here.
 func UnitTests(m *testing.M, area string) int {
 	flag.Parse()
-	_, err := run.OptionsFromFlags()
-	if errors.Is(err, run.ErrNotAsked) && !HasGinkgoFlags() {
+	_, err := cmdline.TestOptions(flag.CommandLine)
+	if errors.Is(err, cmdline.ErrNotAsked) && !HasGinkgoFlags() {
 		return m.Run()
 	}
 	filters := Filters()

@@ -15,17 +15,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// Places lists the destinations. Empty fields are skipped.
-type Places struct {
-	// MetricsFile is read by the textfile collector of node-exporter.
-	MetricsFile string
-	// Pushgateway and Webhook are URLs, which may hold credentials.
-	Pushgateway, Webhook string
-}
+// Places are the destinations among a run's outputs: MetricsFile, and the URLs Pushgateway and Webhook, which may hold
+// credentials. Empty ones are skipped.
+type Places conformance.OutputOptions
 
 const (
 	// deliveryTimeout limits each of the two delivery attempts.

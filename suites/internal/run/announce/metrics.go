@@ -14,9 +14,20 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// target returns the labels that distinguish one Vault's metrics from another's.
+// jobOf returns the name of a job, or else the profile. The profile of a gate has its versions, so it names no series.
+func jobOf(r *report.Report) string {
+	switch {
+	case r.Drill != nil:
+		return "drill"
+	case r.Upgrade != nil:
+		return "gate"
+	}
+	return r.Profile
+}
+
+// target returns the labels that distinguish the metrics of one Vault and job from the others.
 func target(r *report.Report) prometheus.Labels {
-	return prometheus.Labels{"cluster": r.Target.Cluster, "namespace": r.Target.Namespace, "profile": r.Profile}
+	return prometheus.Labels{"cluster": r.Target.Cluster, "namespace": r.Target.Namespace, "profile": jobOf(r)}
 }
 
 // verdicts lists all possible verdicts of a run.
@@ -97,6 +108,13 @@ func metrics(r *report.Report, common prometheus.Labels) *prometheus.Registry {
 		}
 	}
 	gauge("acknowledged_writes_lost", "Number of acknowledged writes that Vault lost in the last run.").WithLabelValues().Set(float64(lost))
+	if r.Drill != nil && !r.Drill.Taken.IsZero() {
+		gauge("backup_age_seconds", "Age of the backup in seconds when the last drill started.").WithLabelValues().Set(r.Drill.AgeMS / 1000)
+	}
+	if r.Drill != nil && r.Drill.RecoveryMS > 0 {
+		gauge("recovery_seconds", "Time in seconds from empty pods until the last drill's copy served requests.").
+			WithLabelValues().Set(r.Drill.RecoveryMS / 1000)
+	}
 	return registry
 }
 
@@ -129,7 +147,7 @@ func writeMetrics(path string, r *report.Report) error {
 	})
 }
 
-// pushMetrics replaces the metrics of the previous run for the same Vault and profile.
+// pushMetrics replaces the metrics of the previous run for the same Vault and job.
 func pushMetrics(ctx context.Context, address string, r *report.Report) error {
 	// The labels form the Pushgateway's grouping key.
 	pusher := push.New(address, "vaultproof").Gatherer(metrics(r, nil)).Client(client)

@@ -126,3 +126,21 @@ func TestTheVerdictStatesItsScope(t *testing.T) {
 	g.Expect(m.Scope).To(HavePrefix("1 of 2 promises verified; "))
 	g.Expect(m.Text).To(HavePrefix("CERTIFIED (" + m.Scope + "): Vault in"))
 }
+
+func TestTextOfADrillAndAGate(t *testing.T) {
+	g := NewWithT(t)
+	drill := night("drill", "2.0.4", report.Passed)
+	drill.Upgrade = &report.Upgrade{}
+	drill.Drill = &report.Drill{Backup: "s3://a/<!here>", Taken: ended, AgeMS: 7200e3, RecoveryMS: 12400}
+	report.Judge(drill, nil)
+	g.Expect(message(drill, nil, "page").Text).To(Equal(`GO: restore drill of Vault in namespace vault of cluster staging
+Backup: s3://a/&lt;!here&gt;, 2h0m0s old, restored in 12s
+Report: page`))
+
+	gate := night("gate", "1.21.4", report.Failed)
+	gate.Upgrade = &report.Upgrade{From: "1.21.4", To: "2.0.4"}
+	gate.Checks = append(gate.Checks, report.Check{ID: "new-version", Level: report.Must, Status: report.Passed})
+	report.Judge(gate, nil)
+	g.Expect(message(gate, nil, "").Text).To(Equal(`NO: gate for the upgrade of Vault in namespace vault of cluster staging to 2.0.4
+• ACT-01 failed: Service vault-active routes to a standby`))
+}

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -28,6 +27,10 @@ type Message struct {
 	Profile  string         `json:"profile"`
 	Started  time.Time      `json:"started"`
 	Ended    time.Time      `json:"ended"`
+	// Job is drill or gate, or else the profile, such as audit or failover.
+	Job string `json:"job"`
+	// Drill has the backup, its age and the recovery time of a drill.
+	Drill *report.Drill `json:"drill,omitempty"`
 	// Cluster and Namespace of the Vault, and its version.
 	Cluster      string `json:"cluster"`
 	Namespace    string `json:"namespace"`
@@ -54,7 +57,7 @@ type Message struct {
 	Changes  []Change `json:"changes,omitempty"`
 	// Slowdowns are the outages that are longer than in several earlier runs.
 	Slowdowns []report.Slowdown `json:"slowdowns,omitempty"`
-	// Report is the path at which the run wrote the HTML report.
+	// Report is the path at which the run wrote the HTML report. It is empty if the job could not start.
 	Report string `json:"report"`
 }
 
@@ -78,7 +81,7 @@ func message(r *report.Report, earlier []*report.Report, page string) Message {
 		Reasons: append([]string{}, r.Reasons...), Failed: []Failed{}, Report: page,
 		VaultBuild: r.Target.VaultBuild, Categories: r.CategoryResults(), Conditions: r.Conditions, LeftOut: r.LeftOut,
 		Warnings: r.Warnings(), Samples: r.Samples(), Slowdowns: r.Slowdowns(), Scope: r.Scope(),
-		Accepted: r.Outcomes().Accepted,
+		Accepted: r.Outcomes().Accepted, Job: jobOf(r), Drill: r.Drill,
 	}
 	for _, c := range r.Checks {
 		if c.Status == report.Failed {
@@ -87,6 +90,9 @@ func message(r *report.Report, earlier []*report.Report, page string) Message {
 	}
 	var otherReasons []string
 	m.Risks, otherReasons = r.Risks()
+	if r.Drill != nil && r.Verdict == report.NotCertified { // its findings are the whole answer
+		otherReasons = nil
+	}
 	slices.SortStableFunc(m.Failed, func(a, b Failed) int {
 		return m.position(cmp.Or(a.BlockedBy, a.ID)) - m.position(cmp.Or(b.BlockedBy, b.ID))
 	})
@@ -95,7 +101,7 @@ func message(r *report.Report, earlier []*report.Report, page string) Message {
 	if previous != nil {
 		m.Previous, m.Changes = previous.RunID, changesSince(previous, r)
 	}
-	m.Text = chatText(m, r.WithScope(strings.ToUpper(strings.ReplaceAll(string(r.Verdict), "-", " "))), otherReasons)
+	m.Text = chatText(m, headline(r), otherReasons)
 	return m
 }
 

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,21 +12,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
-
-// format is a value of --output.
-type format string
-
-const (
-	formatText format = "text"
-	formatJSON format = "json"
-)
-
-func parseFormat(text string) (format, error) {
-	if f := format(text); f == formatText || f == formatJSON {
-		return f, nil
-	}
-	return "", errors.New("must be text or json")
-}
 
 func printJSON[T any](w io.Writer, value T) error {
 	out := json.NewEncoder(w)
