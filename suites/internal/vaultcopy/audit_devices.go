@@ -33,7 +33,7 @@ func checkAuditDevices(devices map[string]*api.Audit) error {
 		return nil
 	}
 	return fmt.Errorf("an isolated copy cannot reach any of this Vault's audit devices (%s) and would reject every request: "+
-		"enable a local audit device for the rehearsal, for example with `vault audit enable -path=rehearsal file file_path=stdout`",
+		"enable a local audit device for the copies, for example with `vault audit enable -path=rehearsal file file_path=stdout`",
 		strings.Join(remote, ", "))
 }
 
@@ -43,7 +43,7 @@ var errAuditUnknown = errors.New("the backup's audit devices are unknown")
 
 // tryCurrentVersion is try for the first copy. If that must receive no key or token, it has still shown that Vault
 // starts with the backup's audit devices, and the following copies get the backup without them.
-func (r *rehearsal) tryCurrentVersion(ctx context.Context, image string) (Trial, error) {
+func (r *session) tryCurrentVersion(ctx context.Context, image string) (Trial, error) {
 	unread := len(r.result.Unread)
 	trial, err := r.try(ctx, forRollback, image)
 	if !errors.Is(err, errAuditUnknown) {

@@ -50,7 +50,7 @@ func TestABackupIsRestoredWithOnlyTheUnsealKeys(t *testing.T) {
 	archive := openBackup(t, path)
 	must(t, archive.openWith(t.Context(), o))
 	p := archive.past()
-	r := &rehearsal{original: o, past: p, result: &Result{}}
+	r := &session{original: o, past: p, result: &Result{}}
 	if age := time.Since(p.at); age.Abs() > time.Hour {
 		t.Errorf("the snapshot is dated %s, want the time at which it was taken", p.at)
 	}

@@ -36,7 +36,7 @@ const (
 
 // dataSize returns the size of the data that the copies will hold. Their volumes are created before the snapshot is
 // taken, so it measures the data directory of the active pod.
-func (r *rehearsal) dataSize(ctx context.Context, t *target.Target) int64 {
+func (r *session) dataSize(ctx context.Context, t *target.Target) int64 {
 	size, err := measureData(ctx, t, r.original.pod.Name)
 	if err != nil {
 		size = assumedDataSize

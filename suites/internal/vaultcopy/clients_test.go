@@ -147,7 +147,7 @@ func localStandIns(t *testing.T) func(*raftCopy) {
 func rehearseClients(t *testing.T, from, alias string, standIns func(*raftCopy), options ...string) *Result {
 	o, root := startOriginal(t, launch{binary: from})
 	addClients(t, root, alias, options)
-	result := exerciseBoth(t, from, &rehearsal{original: o}, standIns)
+	result := exerciseBoth(t, from, &session{original: o}, standIns)
 	NewWithT(t).Expect(json.Marshal(result)).NotTo(MatchRegexp(privateWord + `|eyJ|hv[sb]\.`))
 	return result
 }

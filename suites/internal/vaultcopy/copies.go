@@ -35,7 +35,7 @@ const (
 
 // copies are the pods of one copy. Until a snapshot is restored, they are empty.
 type copies struct {
-	*rehearsalNamespace
+	*copyNamespace
 	job  string
 	ca   []byte
 	pods []corev1.Pod
@@ -55,12 +55,12 @@ func (o *original) copySize() int {
 }
 
 // newCopies starts pods on an image with the original's configuration.
-func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, image string) (*copies, error) {
+func (p *copyNamespace) newCopies(ctx context.Context, o *original, job, image string) (*copies, error) {
 	pod, err := standalone.NewPod(ctx, p.t, image)
 	if err != nil {
 		return nil, err
 	}
-	c := &copies{rehearsalNamespace: p, job: job, ca: pod.CA}
+	c := &copies{copyNamespace: p, job: job, ca: pod.CA}
 	for _, setting := range p.additions {
 		if err := addSettings(pod.Files, setting); err != nil {
 			return nil, err
@@ -113,7 +113,7 @@ func schedule(spec *corev1.PodSpec, original corev1.Pod) {
 
 // advertisePodIP makes a pod advertise its IP address, because the copy has no DNS. like is the address of any pod in
 // the cluster, and determines the IP family.
-func (p *rehearsalNamespace) advertisePodIP(vault *corev1.Container, like string, port int) {
+func (p *copyNamespace) advertisePodIP(vault *corev1.Container, like string, port int) {
 	field := func(path string) *corev1.EnvVarSource {
 		return &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: path}}
 	}
@@ -200,7 +200,7 @@ func (c *copies) taken(ctx context.Context) error {
 	if how == "" {
 		return nil
 	}
-	return fmt.Errorf("%w: it terminated a pod of the copy, which is not a finding about Vault: %s. Fix the cluster problem and run the rehearsal again", ErrCluster, how)
+	return fmt.Errorf("%w: it terminated a pod of the copy, which is not a finding about Vault: %s. Fix the cluster problem and repeat the run", ErrCluster, how)
 }
 
 // lost describes the first pod of a copy that the cluster terminated. It returns "" if a Vault process exited on its

@@ -100,7 +100,7 @@ func TestRollbackUsesTheRunningImage(t *testing.T) {
 func TestACopyBracketsAnIPv6Address(t *testing.T) {
 	for like, want := range map[string]string{"10.0.0.7": "://$(VAULTPROOF_POD_IP):", "fd00::7": "://[$(VAULTPROOF_POD_IP)]:"} {
 		vault := corev1.Container{Env: []corev1.EnvVar{{Name: "VAULT_API_ADDR", Value: "https://127.0.0.1:8200"}}}
-		(&rehearsalNamespace{t: &target.Target{}}).advertisePodIP(&vault, like, 8201)
+		(&copyNamespace{t: &target.Target{}}).advertisePodIP(&vault, like, 8201)
 		if len(vault.Env) != 4 || vault.Env[1].Value != "https"+want+"8200" || vault.Env[2].Value != "https"+want+"8201" {
 			t.Errorf("%s: got %v", like, vault.Env)
 		}

@@ -27,7 +27,7 @@ func rehearseRoles(t *testing.T, metadata fields, objects map[string]fields) *Re
 	for path, data := range objects {
 		write(path, data)
 	}
-	result := exerciseBoth(t, from, &rehearsal{original: o})
+	result := exerciseBoth(t, from, &session{original: o})
 	NewWithT(t).Expect(json.Marshal(result)).NotTo(ContainSubstring(privateWord))
 	return result
 }

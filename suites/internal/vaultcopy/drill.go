@@ -40,7 +40,7 @@ func (r *Result) rejects(err error) bool {
 }
 
 // useBackup reads the contents of a restored backup, and sends it the probes.
-func (r *rehearsal) useBackup(ctx context.Context, vault *raftCopy, trial *Trial) error {
+func (r *session) useBackup(ctx context.Context, vault *raftCopy, trial *Trial) error {
 	err := r.compareData(ctx, vault, trial)
 	if err == nil {
 		err = r.recordBehavior(ctx, vault)

@@ -36,7 +36,7 @@ func received(t testing.TB, content io.Reader) *Archive {
 // drillOn is a drill in a copy that runs as local processes.
 func drillOn(t testing.TB, c *raftCopy, o *original, a *Archive) (*Result, error) {
 	must(t, a.openWith(t.Context(), o))
-	r := &rehearsal{original: o, past: a.past(), result: newResult("", Options{Archive: a, MaxAge: time.Hour})}
+	r := &session{original: o, past: a.past(), result: newResult("", Options{Archive: a, MaxAge: time.Hour})}
 	r.backup = r.past
 	err := r.exercise(t.Context(), c, &r.result.Back, 0, forRollback)
 	return r.result, err

@@ -138,7 +138,7 @@ func TestACopyIsReadInFullOnlyOnce(t *testing.T) {
 		fmt.Fprint(w, `{"data": {}}`)
 	}))
 	defer server.Close()
-	r := &rehearsal{past: &past{has: &inventory{has: map[part]map[string]string{partEngines: {}, partTokens: {}}}}}
+	r := &session{past: &past{has: &inventory{has: map[part]map[string]string{partEngines: {}, partTokens: {}}}}}
 	copied := &raftCopy{servers: serversAt{url: server.URL}, names: []string{"first", "second", "third"}}
 
 	var trial Trial

@@ -51,8 +51,8 @@ const (
 // ErrCluster means that the cluster could not run the rehearsal. It is not a finding about Vault.
 var ErrCluster = errors.New("cluster error")
 
-// rehearsalNamespace is the namespace of one rehearsal.
-type rehearsalNamespace struct {
+// copyNamespace is the namespace of one rehearsal.
+type copyNamespace struct {
 	t     *target.Target
 	name  string
 	image string // the current Vault image, whose binary the helper pods run
@@ -80,11 +80,11 @@ type rehearsalNamespace struct {
 // newNamespace creates a namespace that deletes itself after until. Its NetworkPolicy exists before any copy does.
 // If this process is killed before the cleanup pod runs, the next rehearsal, suite run or `vaultproof recover` deletes
 // the namespace: its label identifies the run, and its claim shows whether that run is alive.
-func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec, o *original, until time.Time, inSandbox bool) (*rehearsalNamespace, error) {
+func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec, o *original, until time.Time, inSandbox bool) (*copyNamespace, error) {
 	if err := fault.RecoverNamespaces(ctx, t.Client, NamePrefix); err != nil {
 		slog.Warn("cannot delete resources left by earlier rehearsals", "why", errortext.Why(err))
 	}
-	p := &rehearsalNamespace{t: t, name: NamePrefix + strings.ToLower(rand.Text()[:8]), until: until, seal: o.seal, unprobed: map[string]string{}}
+	p := &copyNamespace{t: t, name: NamePrefix + strings.ToLower(rand.Text()[:8]), until: until, seal: o.seal, unprobed: map[string]string{}}
 	p.image, p.ipcLock = t.ImageIn(o.pod.Spec), addsIPCLock(template, t.Container)
 	pull, level := standalone.PullSecrets(template, []corev1.Pod{o.pod}), "restricted"
 	if p.ipcLock {
@@ -131,7 +131,7 @@ const bindingTimeout = 30 * time.Second
 
 // bindUser gives the kubeconfig user the permissions of a rehearsal in its namespace, unless the user has them. They
 // cannot be granted in advance, other than in all namespaces, because the name is random.
-func (p *rehearsalNamespace) bindUser(ctx context.Context) error {
+func (p *copyNamespace) bindUser(ctx context.Context) error {
 	needed := []target.Permission{
 		{Verb: "create", Group: "batch", Resource: "jobs", Namespace: p.name},
 		{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: p.name},
@@ -160,19 +160,19 @@ func (p *rehearsalNamespace) bindUser(ctx context.Context) error {
 }
 
 // takeClaim marks this run as alive, so that other runs do not delete the namespace.
-func (p *rehearsalNamespace) takeClaim(ctx context.Context) (err error) {
+func (p *copyNamespace) takeClaim(ctx context.Context) (err error) {
 	p.claim, err = (&fault.Env{Client: p.t.Client, Namespace: p.name, RunID: p.name}).Claim(ctx)
 	return err
 }
 
-func (p *rehearsalNamespace) meta(name string) metav1.ObjectMeta {
+func (p *copyNamespace) meta(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: name, Namespace: p.name, Labels: map[string]string{
 		kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: p.name, roleLabel: name,
 	}}
 }
 
 // authorizeCleanupPod gives the cleanup pod a service account that may only delete this namespace.
-func (p *rehearsalNamespace) authorizeCleanupPod(ctx context.Context) error {
+func (p *copyNamespace) authorizeCleanupPod(ctx context.Context) error {
 	meta, rbac := p.meta(cleanupPod), p.t.Client.RbacV1()
 	if _, err := p.t.Client.CoreV1().ServiceAccounts(p.name).Create(ctx, &corev1.ServiceAccount{ObjectMeta: meta}, metav1.CreateOptions{}); err != nil {
 		return err
@@ -191,7 +191,7 @@ func (p *rehearsalNamespace) authorizeCleanupPod(ctx context.Context) error {
 }
 
 // copyPullSecrets copies the image pull secrets, which a private image requires in this namespace too.
-func (p *rehearsalNamespace) copyPullSecrets(ctx context.Context, names []corev1.LocalObjectReference) error {
+func (p *copyNamespace) copyPullSecrets(ctx context.Context, names []corev1.LocalObjectReference) error {
 	for _, one := range names {
 		secret, err := p.t.Client.CoreV1().Secrets(p.t.Namespace).Get(ctx, one.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
@@ -222,14 +222,14 @@ until [ "$(date +%s)" -ge "$1" ]; do sleep 5; done
 until vault delete -address=https://kubernetes.default.svc/api -ca-cert=$account/ca.crt \
   -header="Authorization=Bearer $(cat $account/token)" "namespaces/$2" > /dev/null; do sleep 10; done`
 
-func (p *rehearsalNamespace) cleanupPodSpec() corev1.PodSpec {
+func (p *copyNamespace) cleanupPodSpec() corev1.PodSpec {
 	spec := isolation.Small(p.image, p.pull, "/bin/sh", "-c", cleanupScript, "sh", strconv.FormatInt(p.until.Add(stopGracePeriod).Unix(), 10), p.name)
 	spec.ServiceAccountName, spec.AutomountServiceAccountToken = cleanupPod, new(true)
 	return spec
 }
 
 // run creates a Job whose pods stop on their own at, or soon after, the rehearsal's deadline.
-func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods int32, spec corev1.PodSpec) error {
+func (p *copyNamespace) run(ctx context.Context, role, name string, pods int32, spec corev1.PodSpec) error {
 	meta := p.meta(name)
 	meta.Labels[roleLabel] = role
 	deadline := time.Until(p.until) + cleanupGracePeriod
@@ -263,7 +263,7 @@ func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods in
 }
 
 // deleteJob requests the deletion of a Job, which then exists until its pods are gone.
-func (p *rehearsalNamespace) deleteJob(ctx context.Context, name string) error {
+func (p *copyNamespace) deleteJob(ctx context.Context, name string) error {
 	if p.jobs[name] == nil {
 		return nil // StopCopies finds a Job whose create request failed
 	}
@@ -274,7 +274,7 @@ func (p *rehearsalNamespace) deleteJob(ctx context.Context, name string) error {
 }
 
 // remove deletes the namespace and waits until it is gone.
-func (p *rehearsalNamespace) remove(ctx context.Context) error {
+func (p *copyNamespace) remove(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	var running error
 	if p.hasCopies {
@@ -301,7 +301,7 @@ func (p *rehearsalNamespace) remove(ctx context.Context) error {
 	return nil
 }
 
-func (p *rehearsalNamespace) checkDeleted(ctx context.Context) error {
+func (p *copyNamespace) checkDeleted(ctx context.Context) error {
 	_, err := p.t.Client.CoreV1().Namespaces().Get(ctx, p.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil

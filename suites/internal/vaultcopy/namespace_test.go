@@ -15,7 +15,7 @@ import (
 // A copy has all of Vault's secrets, so it must not move to the nodes for helper pods.
 func TestOnlyHelpersGetTheHelpersPlacement(t *testing.T) {
 	client := fake.NewClientset()
-	p := &rehearsalNamespace{t: &target.Target{Client: client}, name: NamePrefix + "a", scheduling: kube.Placement{
+	p := &copyNamespace{t: &target.Target{Client: client}, name: NamePrefix + "a", scheduling: kube.Placement{
 		NodeSelector: map[string]string{"pool": "tools"}, Tolerations: []corev1.Toleration{{Key: "tools"}},
 	}}
 	for role, want := range map[string]int{cleanupPod: 1, listener: 1, roleProxy: 1, roleCopy: 0} {

@@ -76,7 +76,7 @@ func (c *raftCopy) stepDownOnce(ctx context.Context, token string) (time.Duratio
 		return 0, err
 	}
 	if now.pod == before.pod {
-		return 0, fmt.Errorf("%w: pod %s is still active; run the rehearsal again when the nodes are less busy", errNoFailover, before.pod)
+		return 0, fmt.Errorf("%w: pod %s is still active; repeat the run when the nodes are less busy", errNoFailover, before.pod)
 	}
 	if err := pause(ctx, steady); err != nil {
 		return 0, err
@@ -131,7 +131,7 @@ func (c *raftCopy) write(ctx context.Context, pod, token string, done *successes
 
 func pause(ctx context.Context, length time.Duration) error {
 	if timeline.Sleep(ctx, length) != nil {
-		return errors.New("the rehearsal timed out or was interrupted")
+		return errors.New("the run timed out or was interrupted")
 	}
 	return nil
 }

@@ -98,7 +98,7 @@ func TestTheAnswerAfterAStepDown(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cluster := &scriptedCluster{elections: c.elections, latency: max(c.latency, 200*time.Millisecond), active: "a", since: time.Now()}
-				r := &rehearsal{past: &past{has: &inventory{}}, result: &Result{}}
+				r := &session{past: &past{has: &inventory{}}, result: &Result{}}
 				err := r.measureOutage(t.Context(), &raftCopy{servers: cluster, names: []string{"a", "b"}})
 				if refused := (*refusal)(nil); errors.As(err, &refused) {
 					r.result.New.Refused = []Hit{{Where: refused.Where, What: refused.What}}

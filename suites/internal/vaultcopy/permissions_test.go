@@ -44,7 +44,7 @@ func TestTheUserIsBoundInTheNamespace(t *testing.T) {
 				}
 				return false, nil, nil
 			})
-			err := (&rehearsalNamespace{t: &target.Target{Client: client}, name: NamePrefix + "a"}).bindUser(t.Context())
+			err := (&copyNamespace{t: &target.Target{Client: client}, name: NamePrefix + "a"}).bindUser(t.Context())
 			if bound != c.bound || (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s: bound %q with error %v, want %q and %q", name, bound, err, c.bound, c.want)
 			}

@@ -22,14 +22,14 @@ var errForeignPolicy = errors.New("other NetworkPolicies allow egress from the c
 
 var copyPods = metav1.LabelSelector{MatchLabels: map[string]string{roleLabel: roleCopy}}
 
-func (p *rehearsalNamespace) createPolicy(ctx context.Context, name string, spec networkingv1.NetworkPolicySpec) error {
+func (p *copyNamespace) createPolicy(ctx context.Context, name string, spec networkingv1.NetworkPolicySpec) error {
 	policy := &networkingv1.NetworkPolicy{ObjectMeta: p.meta(name), Spec: spec}
 	_, err := p.t.Client.NetworkingV1().NetworkPolicies(p.name).Create(ctx, policy, metav1.CreateOptions{})
 	return err
 }
 
 // isolate allows the copies to connect only to each other, the stand-ins and the key service. They cannot reach DNS.
-func (p *rehearsalNamespace) isolate(ctx context.Context) error {
+func (p *copyNamespace) isolate(ctx context.Context) error {
 	peers := []networkingv1.NetworkPolicyPeer{{PodSelector: &copyPods}}
 	egress := []networkingv1.NetworkPolicyEgressRule{{To: peers}, {To: []networkingv1.NetworkPolicyPeer{{PodSelector: &standInPods}}}}
 	if p.seal != nil {
@@ -74,7 +74,7 @@ func (c *copies) whileIsolated(ctx context.Context, do func(context.Context) err
 	}, time.Second)
 	err := do(ctx)
 	if cause := context.Cause(ctx); errors.Is(cause, errForeignPolicy) {
-		return fmt.Errorf("the copy was deleted because its isolation ended during the rehearsal; check whether it revoked any credentials: %w", cause)
+		return fmt.Errorf("the copy was deleted because its isolation ended while it ran; check whether it revoked any credentials: %w", cause)
 	}
 	return err
 }

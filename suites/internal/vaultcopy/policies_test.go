@@ -51,7 +51,7 @@ func TestAnotherEgressPolicyEndsTheRehearsal(t *testing.T) {
 		cluster := clusterWith(t, map[string]any{"/apis/networking.k8s.io/v1/namespaces/copies/networkpolicies": networkingv1.NetworkPolicyList{
 			Items: []networkingv1.NetworkPolicy{{Name: name, Spec: c.spec}},
 		}})
-		copied := &copies{rehearsalNamespace: &rehearsalNamespace{t: cluster, name: "copies"}, pods: make([]corev1.Pod, 1)}
+		copied := &copies{copyNamespace: &copyNamespace{t: cluster, name: "copies"}, pods: make([]corev1.Pod, 1)}
 		if err := copied.checkPolicies(t.Context()); (err != nil) != c.open || errors.Is(err, errForeignPolicy) != c.open {
 			t.Errorf("%s: got %v, want an error: %t", name, err, c.open)
 		}

@@ -43,7 +43,7 @@ func proxyVariables(url string) []corev1.EnvVar {
 }
 
 // startProxy starts the proxy, and returns its URL once it has connected to each of its hosts.
-func (p *rehearsalNamespace) startProxy(ctx context.Context, control *corev1.Pod) (string, error) {
+func (p *copyNamespace) startProxy(ctx context.Context, control *corev1.Pod) (string, error) {
 	hosts := p.seal.service.proxied
 	if err := p.createProxy(ctx, hosts); err != nil {
 		return "", fmt.Errorf("%w: creating the proxy for the key service: %w", ErrCluster, err)
@@ -70,7 +70,7 @@ func (p *rehearsalNamespace) startProxy(ctx context.Context, control *corev1.Pod
 }
 
 // createProxy creates the proxy's Job, and a NetworkPolicy that keeps other namespaces from using it.
-func (p *rehearsalNamespace) createProxy(ctx context.Context, hosts []string) error {
+func (p *copyNamespace) createProxy(ctx context.Context, hosts []string) error {
 	sameNamespace := []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}}
 	err := p.createPolicy(ctx, roleProxy, networkingv1.NetworkPolicySpec{
 		PodSelector: proxyPods,

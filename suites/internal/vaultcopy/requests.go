@@ -32,7 +32,7 @@ type adminAccess struct {
 
 // adminAccess generates a root token in the copy, which the original does not accept. The user's token therefore needs
 // no permission to read secrets or to issue credentials. Without keys, it falls back to the token in the snapshot.
-func (r *rehearsal) adminAccess(ctx context.Context, vault *raftCopy) (adminAccess, error) {
+func (r *session) adminAccess(ctx context.Context, vault *raftCopy) (adminAccess, error) {
 	admin := adminAccess{token: r.past.token}
 	err := vault.until(ctx, electionTimeout, vault.names[0], "", "a pod is active", func(ctx context.Context, _ *api.Client) error {
 		active, err := vault.active(ctx)
@@ -63,7 +63,7 @@ func (r *rehearsal) adminAccess(ctx context.Context, vault *raftCopy) (adminAcce
 }
 
 // recordBehavior selects probes and sends them to the copy on the current version.
-func (r *rehearsal) recordBehavior(ctx context.Context, vault *raftCopy) error {
+func (r *session) recordBehavior(ctx context.Context, vault *raftCopy) error {
 	slog.Info("sending probes to the copy on the current version")
 	admin, err := r.adminAccess(ctx, vault)
 	if err != nil {
@@ -84,7 +84,7 @@ func (r *rehearsal) recordBehavior(ctx context.Context, vault *raftCopy) error {
 }
 
 // testNewVersion sends the recorded probes to the copy on the new version.
-func (r *rehearsal) testNewVersion(ctx context.Context, vault *raftCopy, trial *Trial) error {
+func (r *session) testNewVersion(ctx context.Context, vault *raftCopy, trial *Trial) error {
 	admin, err := r.adminAccess(ctx, vault)
 	if err != nil {
 		return err
@@ -100,7 +100,7 @@ func (r *rehearsal) testNewVersion(ctx context.Context, vault *raftCopy, trial *
 	return nil
 }
 
-func (r *rehearsal) compareBehavior(ctx context.Context, vault *raftCopy, admin adminAccess, trial *Trial) error {
+func (r *session) compareBehavior(ctx context.Context, vault *raftCopy, admin adminAccess, trial *Trial) error {
 	slog.Info("sending the same probes to the copy on the new version")
 	token := admin.token
 	if r.result.Limited {

@@ -65,7 +65,7 @@ func populate(t *testing.T, root *api.Client, entityName string) {
 }
 
 // exerciseBoth runs the steps of a rehearsal that follow the isolation of each copy. from is the original's binary.
-func exerciseBoth(t *testing.T, from string, r *rehearsal, prepare ...func(*raftCopy)) *Result {
+func exerciseBoth(t *testing.T, from string, r *session, prepare ...func(*raftCopy)) *Result {
 	t.Helper()
 	var err error
 	r.result = &Result{}
@@ -149,7 +149,7 @@ func TestAHealthyVaultServesTheSameRequestsAndTheUsersTest(t *testing.T) {
 	before, err := take(t.Context(), root, nil)
 	must(t, err)
 	var token string
-	result := exerciseBoth(t, from, &rehearsal{original: o, test: func(ctx context.Context, copied Copy) error {
+	result := exerciseBoth(t, from, &session{original: o, test: func(ctx context.Context, copied Copy) error {
 		client, err := api.NewClient(&api.Config{Address: copied.Address})
 		must(t, err)
 		token = copied.Token
@@ -191,7 +191,7 @@ func TestTheNewVersionFailsATemplatedPathAndTheUsersTest(t *testing.T) {
 	from := vaultToUpgrade(t)
 	o, root := startOriginal(t, launch{binary: from})
 	populate(t, root, unusualName)
-	result := exerciseBoth(t, from, &rehearsal{original: o, test: Command("exit 3", io.Discard)})
+	result := exerciseBoth(t, from, &session{original: o, test: Command("exit 3", io.Discard)})
 	want := []any{And(HaveField("Where", userTest), HaveField("What", ContainSubstring("exit status 3")))}
 	if crosses201(t, result) {
 		NewWithT(t).Expect(result.New.KnownChanges).To(HaveKeyWithValue(ContainSubstring(unusualName), "templated-wildcards"))
@@ -210,7 +210,7 @@ func TestTheNewVersionFailsATemplatedPathAndTheUsersTest(t *testing.T) {
 func TestWithoutKeysThePolicyLimitsTheRequests(t *testing.T) {
 	t.Parallel()
 	o, _ := startOriginal(t, launch{binary: *oldVault})
-	result := exerciseBoth(t, *oldVault, &rehearsal{original: o, tamper: func(context.Context, *api.Client) error {
+	result := exerciseBoth(t, *oldVault, &session{original: o, tamper: func(context.Context, *api.Client) error {
 		o.unseal = nil
 		return nil
 	}})

@@ -140,7 +140,7 @@ func (c *raftCopy) until(ctx context.Context, limit time.Duration, pod, token, w
 	case errors.Is(err, errExited):
 		return &refusal{"pod " + pod, "Vault exited during startup; " + c.lastWords(ctx, pod)}
 	case ctx.Err() != nil:
-		return fmt.Errorf("the rehearsal timed out while waiting until %s: %w", what, err)
+		return fmt.Errorf("the run timed out while waiting until %s: %w", what, err)
 	}
 	if gone := c.reachable(ctx); gone != nil {
 		return fmt.Errorf("%w: %w", ErrCluster, gone)
@@ -163,7 +163,7 @@ func (c *raftCopy) deadlock(ctx context.Context) error {
 		log := c.logTail(ctx, pod)
 		last := func(message string) int { return strings.LastIndex(log, message) }
 		if last("stopping raft active node") > max(last("stopping rollback manager"), last("pre-seal teardown complete")) {
-			return fmt.Errorf("pod %s: %w: run the rehearsal again", pod, errDeadlock)
+			return fmt.Errorf("pod %s: %w: repeat the run", pod, errDeadlock)
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ func restoreAndCompare(t *testing.T, o *original, l launch) *raftCopy {
 	t.Helper()
 	p, err := o.takeSnapshot(t.Context(), time.Hour)
 	must(t, err)
-	r := &rehearsal{original: o, past: p}
+	r := &session{original: o, past: p}
 	defer r.closeSnapshot()
 	for _, part := range order {
 		if len(p.has.has[part]) == 0 {

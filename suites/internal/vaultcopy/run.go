@@ -58,9 +58,9 @@ type Options struct {
 	Tamper func(ctx context.Context, copied *api.Client) error
 }
 
-// rehearsal is a rehearsal in progress.
-type rehearsal struct {
-	*rehearsalNamespace
+// session is a drill or a rehearsal in progress.
+type session struct {
+	*copyNamespace
 	original *original
 	past     *past // nil until the isolation of a copy is confirmed
 	backup   *past // nil unless a backup is restored
@@ -102,7 +102,7 @@ func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, e
 	}
 	active, err := t.Active(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("a rehearsal requires a Vault that is serving requests: %w", err)
+		return nil, fmt.Errorf("a copy requires a Vault that is serving requests: %w", err)
 	}
 	present, image, err := images(template.Spec, active.Pod.Spec, t.Container, opts)
 	if err != nil {
@@ -118,7 +118,7 @@ func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, e
 			return nil, err
 		}
 	}
-	r := &rehearsal{original: o, tamper: opts.Tamper, test: opts.Test}
+	r := &session{original: o, tamper: opts.Tamper, test: opts.Test}
 	r.result = newResult(o.version, opts)
 	defer r.closeSnapshot()
 	if a := opts.Archive; a != nil {
@@ -148,12 +148,12 @@ func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, e
 		switch left := p.remove(ctx); {
 		case left == nil:
 		case result != nil:
-			result.Unread = append(result.Unread, Unread{Part: "cleanup of the rehearsal's resources", Why: left.Error()})
+			result.Unread = append(result.Unread, Unread{Part: "cleanup of the copies", Why: left.Error()})
 		default:
 			err = errors.Join(err, left)
 		}
 	}()
-	r.rehearsalNamespace = p
+	r.copyNamespace = p
 	p.standIns = standIns{registry: opts.Registry, proberImage: opts.ProberImage}
 	if o.seal != nil {
 		slog.Info("verifying the key service", "host", o.seal.service.host)
@@ -200,7 +200,7 @@ const snapshotUnverified = "skipped because the snapshot was not verified on the
 
 // tryVersions tests a copy on each version. The current version comes first, because the new one has to decrypt and
 // verify its output. With a backup, that copy is the drill, and the reference for the new version.
-func (r *rehearsal) tryVersions(ctx context.Context, present, next string) (err error) {
+func (r *session) tryVersions(ctx context.Context, present, next string) (err error) {
 	r.result.Back, err = r.tryCurrentVersion(ctx, present)
 	if err != nil || r.result.Drill {
 		return err
@@ -220,7 +220,7 @@ func (r *rehearsal) tryVersions(ctx context.Context, present, next string) (err 
 }
 
 // closeSnapshot discards a snapshot that the rehearsal has created.
-func (r *rehearsal) closeSnapshot() {
+func (r *session) closeSnapshot() {
 	if r.past != nil && (r.backup == nil || r.past.withoutAudit) {
 		_ = r.past.snapshot.Close()
 	}
@@ -228,14 +228,14 @@ func (r *rehearsal) closeSnapshot() {
 
 // try restores the snapshot into a copy on an image and compares it with the original. Failures of Vault are recorded
 // in the trial, while an error aborts the rehearsal.
-func (r *rehearsal) try(ctx context.Context, p purpose, image string) (Trial, error) {
+func (r *session) try(ctx context.Context, p purpose, image string) (Trial, error) {
 	if r.seal == nil {
 		return r.tryCopy(ctx, p, image)
 	}
 	return r.seal.withCredential(ctx, image, func() (Trial, error) { return r.tryCopy(ctx, p, image) })
 }
 
-func (r *rehearsal) tryCopy(ctx context.Context, p purpose, image string) (Trial, error) {
+func (r *session) tryCopy(ctx context.Context, p purpose, image string) (Trial, error) {
 	trial, job := Trial{Image: image}, string(p)
 	if r.past != nil && r.past.withoutAudit {
 		job += "-unaudited" // the objects of the first copy keep their names
@@ -279,7 +279,7 @@ func (r *rehearsal) tryCopy(ctx context.Context, p purpose, image string) (Trial
 	return trial, r.deleteJob(ctx, job) // makes room for the next copy
 }
 
-func (r *rehearsal) fill(ctx context.Context, c *copies, vault *raftCopy, trial *Trial, begin time.Time, p purpose) error {
+func (r *session) fill(ctx context.Context, c *copies, vault *raftCopy, trial *Trial, begin time.Time, p purpose) error {
 	for _, name := range vault.names {
 		if err := vault.awaitAnswer(ctx, name); err != nil {
 			return err
@@ -324,7 +324,7 @@ func requireSameVersion(present string, t *Trial) error {
 }
 
 // exercise restores the snapshot into an isolated copy and tests it. started is how long its pods took to start.
-func (r *rehearsal) exercise(ctx context.Context, vault *raftCopy, trial *Trial, started time.Duration, p purpose) error {
+func (r *session) exercise(ctx context.Context, vault *raftCopy, trial *Trial, started time.Duration, p purpose) error {
 	slog.Info("restoring the snapshot", "version", trial.Version, "bytes", r.past.snapshot.Size())
 	begin := time.Now()
 	open, err := vault.restore(ctx, r.original, r.past)
@@ -366,7 +366,7 @@ func (r *rehearsal) exercise(ctx context.Context, vault *raftCopy, trial *Trial,
 }
 
 // compareData compares a copy with the original. The first copy of a backup becomes the reference instead.
-func (r *rehearsal) compareData(ctx context.Context, vault *raftCopy, trial *Trial) (err error) {
+func (r *session) compareData(ctx context.Context, vault *raftCopy, trial *Trial) (err error) {
 	if r.past.has == nil {
 		slog.Info("reading the contents of the snapshot")
 		if r.past.has, err = vault.survey(ctx, r.past.token); err == nil {
@@ -379,7 +379,7 @@ func (r *rehearsal) compareData(ctx context.Context, vault *raftCopy, trial *Tri
 }
 
 // measureOutage records the outage of a leader change in the copy.
-func (r *rehearsal) measureOutage(ctx context.Context, vault *raftCopy) error {
+func (r *session) measureOutage(ctx context.Context, vault *raftCopy) error {
 	slog.Info("stepping down the active pod of the copy")
 	outage, err := vault.stepDown(ctx, r.past.token)
 	if errors.Is(err, errNoFailover) {
@@ -401,7 +401,7 @@ func (r *rehearsal) measureOutage(ctx context.Context, vault *raftCopy) error {
 }
 
 // takeSnapshot takes the snapshot, once.
-func (r *rehearsal) takeSnapshot(ctx context.Context) (err error) {
+func (r *session) takeSnapshot(ctx context.Context) (err error) {
 	if r.past != nil {
 		return nil
 	}
@@ -420,7 +420,7 @@ func (r *rehearsal) takeSnapshot(ctx context.Context) (err error) {
 
 // compare reads all of the copy through its first pod, and the mounts through each of the others. Standbys forward
 // every request to the active pod, so a second full reading would return the same data.
-func (r *rehearsal) compare(ctx context.Context, c *raftCopy, trial *Trial) error {
+func (r *session) compare(ctx context.Context, c *raftCopy, trial *Trial) error {
 	want := r.past.has
 	for _, pod := range c.names {
 		var found []difference

@@ -96,7 +96,7 @@ func supportedSeal(kind string) error {
 	if sealVariables[kind] != nil {
 		return nil
 	}
-	return fmt.Errorf("cannot rehearse a Vault with seal %s: a copy supports only %s. Restore a snapshot manually instead, behind an egress proxy that allows only the host names of the key service and its login",
+	return fmt.Errorf("cannot copy a Vault with seal %s: a copy supports only %s. Restore a snapshot manually instead, behind an egress proxy that allows only the host names of the key service and its login",
 		kind, strings.Join(slices.Sorted(maps.Keys(sealVariables)), ", "))
 }
 

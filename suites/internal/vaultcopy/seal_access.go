@@ -92,7 +92,7 @@ func readVariables(run func(args ...string) (string, error), names []string) (ma
 }
 
 // grantSeal verifies that the key service is reachable from the namespace, and adds the seal to the copies' settings.
-func (p *rehearsalNamespace) grantSeal(ctx context.Context) error {
+func (p *copyNamespace) grantSeal(ctx context.Context) error {
 	control, err := p.await(ctx, cleanupPod, 1)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func (p *rehearsalNamespace) grantSeal(ctx context.Context) error {
 	}
 	for _, address := range service.endpoints() {
 		if err := pods.Connects(ctx, &control[0], address, true); err != nil {
-			return fmt.Errorf("the key service %s is unreachable from the rehearsal's namespace: %w: allow connections to it from namespaces with the label %s", service.host, err, roleLabel)
+			return fmt.Errorf("the key service %s is unreachable from the copies' namespace: %w: allow connections to it from namespaces with the label %s", service.host, err, roleLabel)
 		}
 	}
 	if service.kind == transitSeal {
@@ -122,7 +122,7 @@ func (p *rehearsalNamespace) grantSeal(ctx context.Context) error {
 }
 
 // storeSeal stores the seal's current credentials for a copy, and gives them to its pod.
-func (p *rehearsalNamespace) storeSeal(ctx context.Context, job string, spec *corev1.PodSpec) error {
+func (p *copyNamespace) storeSeal(ctx context.Context, job string, spec *corev1.PodSpec) error {
 	if err := p.seal.renew(); err != nil {
 		return fmt.Errorf("%w: %w", ErrCluster, err)
 	}

@@ -139,7 +139,7 @@ func TestACopyMayConnectOnlyToTheProxy(t *testing.T) {
 	vault := &target.Target{Client: client}
 	service, err := findKeyService(t.Context(), vault, s, nil)
 	must(t, err)
-	p := &rehearsalNamespace{t: vault, name: NamePrefix + "a", image: "vault:1", seal: &sealAccess{seal: s, service: service, proxy: "http://192.0.2.1:3128"}}
+	p := &copyNamespace{t: vault, name: NamePrefix + "a", image: "vault:1", seal: &sealAccess{seal: s, service: service, proxy: "http://192.0.2.1:3128"}}
 	p.seal.hostAliases = []corev1.HostAlias{{IP: "192.0.2.2", Hostnames: []string{azureKeyHost}}}
 	must(t, p.isolate(t.Context()))
 	must(t, p.createProxy(t.Context(), service.proxied))

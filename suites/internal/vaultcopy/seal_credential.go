@@ -46,7 +46,7 @@ func (a *sealAccess) withCredential(ctx context.Context, image string, try func(
 	case c.lapse != nil:
 		trial.discard(c.lapse.Error())
 	case rejected:
-		trial.discard("the key service rejected the seal's credential as expired or invalid: run the rehearsal again with a valid one")
+		trial.discard("the key service rejected the seal's credential as expired or invalid: repeat the run with a valid one")
 	}
 	trial.Untried = a.issued.redact(trial.Untried)
 	for i, hit := range trial.Refused {
@@ -139,7 +139,7 @@ func (c *copyCredential) noteLapse() {
 		return
 	}
 	c.lapse = fmt.Errorf("the seal's short-lived credential expired at %s, while the copy was running: "+
-		"run the rehearsal again, or pass credentials that last longer to --seal-secret", c.expires.UTC().Format(time.RFC3339))
+		"repeat the run, or pass credentials that last longer to --seal-secret", c.expires.UTC().Format(time.RFC3339))
 	if c.renewalErr != nil {
 		c.lapse = fmt.Errorf("%w; its renewal failed: %w", c.lapse, c.renewalErr)
 	}

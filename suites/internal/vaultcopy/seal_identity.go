@@ -34,7 +34,7 @@ func (s *seal) useIdentity(from sealSource, static string) error {
 	var unnamed *cloudlogin.UnnamedError
 	switch {
 	case errors.As(err, &unnamed):
-		return fmt.Errorf("this Vault has no static cloud key, and the rehearsal requests credentials only from a server that you name: "+
+		return fmt.Errorf("this Vault has no static cloud key, and vaultproof requests credentials only from a server that you name: "+
 			"store %s (usually %s) %s. Alternatively, %s", unnamed.Variable, unnamed.Usual, provide, static)
 	case errors.Is(err, cloudlogin.ErrUnsupported):
 		return fmt.Errorf("%w, which a copy cannot do: %s", err, static)

@@ -66,7 +66,7 @@ func (c *copies) reachStandIn(ctx context.Context, pod string, kind behavior.Sta
 
 // bypassProxy lets a copy whose HTTP requests go to the seal's proxy reach the TokenReview stand-in. The variable
 // needs its address, so the stand-in starts before the copy.
-func (p *rehearsalNamespace) bypassProxy(ctx context.Context, vault *corev1.Container) {
+func (p *copyNamespace) bypassProxy(ctx context.Context, vault *corev1.Container) {
 	endpoint, err := p.ensureStandIn(ctx, behavior.TokenReview)
 	if err == nil { // the result has the error if a role needs the stand-in
 		testpod.SetEnv(vault, corev1.EnvVar{Name: "NO_PROXY", Value: net.JoinHostPort(endpoint.Host, endpoint.Port)})
@@ -74,7 +74,7 @@ func (p *rehearsalNamespace) bypassProxy(ctx context.Context, vault *corev1.Cont
 }
 
 // ensureStandIn makes only one attempt to start each stand-in.
-func (p *rehearsalNamespace) ensureStandIn(ctx context.Context, kind behavior.StandIn) (behavior.Endpoint, error) {
+func (p *copyNamespace) ensureStandIn(ctx context.Context, kind behavior.StandIn) (behavior.Endpoint, error) {
 	s, tried := p.standIns.started[kind]
 	if tried {
 		return s.endpoint, s.err
@@ -93,7 +93,7 @@ func (p *rehearsalNamespace) ensureStandIn(ctx context.Context, kind behavior.St
 	return s.endpoint, s.err
 }
 
-func (p *rehearsalNamespace) startStandIn(ctx context.Context, job string, kind behavior.StandIn) (endpoint behavior.Endpoint, err error) {
+func (p *copyNamespace) startStandIn(ctx context.Context, job string, kind behavior.StandIn) (endpoint behavior.Endpoint, err error) {
 	ctx, cancel := context.WithTimeout(ctx, provisioningTimeout)
 	defer cancel()
 	var spec corev1.PodSpec
@@ -133,7 +133,7 @@ func (p *rehearsalNamespace) startStandIn(ctx context.Context, job string, kind 
 }
 
 // beingProvisioned reports whether a pod is waiting for its image, or for a node that an autoscaler is adding.
-func (p *rehearsalNamespace) beingProvisioned(ctx context.Context, pod *corev1.Pod) bool {
+func (p *copyNamespace) beingProvisioned(ctx context.Context, pod *corev1.Pod) bool {
 	if pod.Spec.NodeName != "" {
 		return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 			return c.State.Waiting != nil && c.State.Waiting.Reason == "ContainerCreating"
@@ -161,7 +161,7 @@ func standInReady(pod *corev1.Pod) (bool, error) {
 }
 
 // isolateStandIns admits only the copies, and allows no egress, so that a stand-in is no route out of the isolation.
-func (p *rehearsalNamespace) isolateStandIns(ctx context.Context, name string) error {
+func (p *copyNamespace) isolateStandIns(ctx context.Context, name string) error {
 	return p.createPolicy(ctx, name, networkingv1.NetworkPolicySpec{
 		PodSelector: standInPods,
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
@@ -169,7 +169,7 @@ func (p *rehearsalNamespace) isolateStandIns(ctx context.Context, name string) e
 	})
 }
 
-func (p *rehearsalNamespace) postgresSpec(password string) corev1.PodSpec {
+func (p *copyNamespace) postgresSpec(password string) corev1.PodSpec {
 	const data = "/var/lib/postgresql/data"
 	spec := isolation.Small(kube.InRegistry(p.standIns.registry, postgresImage), p.pull)
 	security := spec.SecurityContext
@@ -186,7 +186,7 @@ func (p *rehearsalNamespace) postgresSpec(password string) corev1.PodSpec {
 	return spec
 }
 
-func (p *rehearsalNamespace) tokenReviewSpec(ctx context.Context) corev1.PodSpec {
+func (p *copyNamespace) tokenReviewSpec(ctx context.Context) corev1.PodSpec {
 	nodes, err := p.t.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		nodes = &corev1.NodeList{} // the prober is then streamed

@@ -19,10 +19,10 @@ import (
 )
 
 // namespaceWithPod returns a namespace in which the pod of a Job has the given status.
-func namespaceWithPod(job string, status corev1.PodStatus) *rehearsalNamespace {
+func namespaceWithPod(job string, status corev1.PodStatus) *copyNamespace {
 	meta := metav1.ObjectMeta{Name: job, Namespace: NamePrefix + "a", Labels: map[string]string{"job-name": job}}
 	client := fake.NewClientset(&corev1.Pod{ObjectMeta: meta, Status: status})
-	return &rehearsalNamespace{t: &target.Target{Client: client}, name: meta.Namespace, image: "vault:1", until: time.Now().Add(time.Hour)}
+	return &copyNamespace{t: &target.Target{Client: client}, name: meta.Namespace, image: "vault:1", until: time.Now().Add(time.Hour)}
 }
 
 var readyStandIn = corev1.PodStatus{PodIP: "192.0.2.7", ContainerStatuses: []corev1.ContainerStatus{{Ready: true}}}

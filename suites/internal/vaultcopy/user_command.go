@@ -35,7 +35,7 @@ const userTest = "your test"
 
 // tryUserTest runs the user's test on a new copy, unless the new version could not be tested at all. An error does
 // not discard the results of the other copies.
-func (r *rehearsal) tryUserTest(ctx context.Context, image string) {
+func (r *session) tryUserTest(ctx context.Context, image string) {
 	if r.test == nil || r.result.New.Stopped || r.result.New.Untried != "" {
 		return
 	}
@@ -55,7 +55,7 @@ func (r *Result) addUserTest(trial Trial) {
 }
 
 // runUserTest serves one pod of the copy on a loopback port while the user's test runs.
-func (r *rehearsal) runUserTest(ctx context.Context, vault *raftCopy, admin adminAccess, trial *Trial) error {
+func (r *session) runUserTest(ctx context.Context, vault *raftCopy, admin adminAccess, trial *Trial) error {
 	to := vault.route(admin.pod)
 	relay, err := portforward.Listen(ctx, to.dial)
 	if err != nil {
@@ -84,7 +84,7 @@ func (r *rehearsal) runUserTest(ctx context.Context, vault *raftCopy, admin admi
 	err = r.test(ctx, copied)
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("the rehearsal timed out or was interrupted during your test: %w", ctx.Err())
+		return fmt.Errorf("the run timed out or was interrupted during your test: %w", ctx.Err())
 	case errors.Is(err, errTestNotRun):
 		r.result.Unread = append(r.result.Unread, Unread{Part: userTest, Why: err.Error(), Blocks: true})
 		return nil
@@ -100,7 +100,7 @@ func (r *rehearsal) runUserTest(ctx context.Context, vault *raftCopy, admin admi
 }
 
 // tokenForUserTest never returns the user's own token, which a backup contains but the original also accepts.
-func (r *rehearsal) tokenForUserTest(ctx context.Context, vault *raftCopy, admin adminAccess) (string, error) {
+func (r *session) tokenForUserTest(ctx context.Context, vault *raftCopy, admin adminAccess) (string, error) {
 	token := admin.token
 	if token != string(r.original.token) {
 		return token, nil

@@ -33,7 +33,7 @@ func TestTheUsersTestNeverGetsTheUsersToken(t *testing.T) {
 			}))
 			defer server.Close()
 			var got []string
-			r := &rehearsal{original: &original{token: []byte(users)}, result: &Result{Compared: map[string]int{}}}
+			r := &session{original: &original{token: []byte(users)}, result: &Result{Compared: map[string]int{}}}
 			r.test = func(_ context.Context, copied Copy) error {
 				got = append(got, copied.Token)
 				return nil

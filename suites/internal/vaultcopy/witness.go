@@ -33,12 +33,12 @@ const (
 // ErrOpen means that the network isolation of a copy could not be confirmed.
 var ErrOpen = errors.New("cannot confirm that the copy is isolated from the network, so nothing was restored")
 
-func (p *rehearsalNamespace) namespacePods() isolation.Pods {
+func (p *copyNamespace) namespacePods() isolation.Pods {
 	return isolation.Pods{Config: p.t.Config, Client: p.t.Client, Namespace: p.name, NetworkTimeout: isolationTimeout}
 }
 
 // output runs a command in a pod of the rehearsal.
-func (p *rehearsalNamespace) output(ctx context.Context, pod *corev1.Pod, args ...string) (string, error) {
+func (p *copyNamespace) output(ctx context.Context, pod *corev1.Pod, args ...string) (string, error) {
 	text, err := kube.Command{Namespace: p.name, Pod: pod.Name, Container: pod.Spec.Containers[0].Name, Args: args}.Output(ctx, p.t.Config, p.t.Client)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrCluster, err)
@@ -47,7 +47,7 @@ func (p *rehearsalNamespace) output(ctx context.Context, pod *corev1.Pod, args .
 }
 
 // await waits until all pods of a Job are running or have exited.
-func (p *rehearsalNamespace) await(ctx context.Context, job string, want int) ([]corev1.Pod, error) {
+func (p *copyNamespace) await(ctx context.Context, job string, want int) ([]corev1.Pod, error) {
 	pods, err := p.namespacePods().Await(ctx, job, want, podStartTimeout)
 	if err != nil && !errors.Is(err, isolation.ErrNoImage) {
 		return nil, fmt.Errorf("%w: the pods of %s did not start: %w", ErrCluster, job, err)
@@ -58,7 +58,7 @@ func (p *rehearsalNamespace) await(ctx context.Context, job string, want int) ([
 // witness verifies that the pods of a copy reach each other (a single pod reaches its own address), which shows that
 // the probe works, and that they reach neither the listener, the API server nor the external address in the target
 // file. A copy with access to a key service has reached it, because Vault does not start otherwise.
-func (p *rehearsalNamespace) witness(ctx context.Context, c *copies) error {
+func (p *copyNamespace) witness(ctx context.Context, c *copies) error {
 	control, err := p.await(ctx, cleanupPod, 1)
 	if err != nil {
 		return err
@@ -96,7 +96,7 @@ func (p *rehearsalNamespace) witness(ctx context.Context, c *copies) error {
 type endpoint struct{ name, address string }
 
 // forbidden returns the endpoints outside the namespace, and records those that the control cannot reach either.
-func (p *rehearsalNamespace) forbidden(ctx context.Context, trial isolation.Trial) ([]endpoint, error) {
+func (p *copyNamespace) forbidden(ctx context.Context, trial isolation.Trial) ([]endpoint, error) {
 	// The kubelet sets these variables in every container, so no permission in namespace default is required.
 	text, err := p.output(ctx, trial.Control, "sh", "-c", `echo "$KUBERNETES_SERVICE_HOST $KUBERNETES_SERVICE_PORT"`)
 	if err != nil {
