@@ -75,7 +75,12 @@ func LastState(ctx context.Context, vault Vault, c Clients, stoppedEarly bool) (
 
 // unread returns the result of LastState without a final state.
 func unread(ctx context.Context, c Clients, why error) ([]history.Op, history.Final, error) {
-	_ = c.Flow(context.WithoutCancel(ctx), probe.Lag) // the history already counts as incomplete
+	// While the clients run, the history can have a read without the write that it saw. Without time to read, Final
+	// only ends their requests. The history already counts as incomplete, so the errors add nothing.
+	noTime, cancel := context.WithCancel(ctx)
+	cancel()
+	_, _ = c.Final(noTime)
+	_ = c.Flow(context.WithoutCancel(ctx), probe.Lag)
 	ops, final := SoFar(c, why.Error())
 	return ops, final, why
 }

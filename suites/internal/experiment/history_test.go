@@ -18,7 +18,7 @@ import (
 type oneWrite struct {
 	healthyAt       time.Time
 	unread, flowErr error
-	flowed          bool
+	flowed, ended   bool
 	readAt          time.Time
 }
 
@@ -43,7 +43,10 @@ func (v *oneWrite) AppendHistory(ops []history.Op) []history.Op {
 }
 
 func (v *oneWrite) Final(ctx context.Context) (history.Final, error) {
-	v.readAt = time.Now()
+	v.ended = true
+	if ctx.Err() == nil {
+		v.readAt = time.Now()
+	}
 	final := history.Final{Registers: map[string]history.State{"k": {Version: 1}}}
 	if v.unread != nil {
 		final.Unread = v.unread.Error()
@@ -78,6 +81,7 @@ func TestLastState(t *testing.T) {
 					interrupt()
 				}
 				ops, final, err := LastState(ctx, v, v, c.stopped)
+				g.Expect(v.ended).To(BeTrue(), "the clients must have ended their requests")
 				g.Expect(ops).To(HaveLen(1))
 				g.Expect(final.Registers).To(HaveLen(c.keys))
 				g.Expect(final.Unread).To(ContainSubstring(c.unread))

@@ -54,7 +54,7 @@ type Load struct {
 
 // StartLoad creates the load's mounts and token in Vault, and starts its clients. ctx limits only the startup. After an
 // error, nothing is left; otherwise call Stop, and then Remove.
-func StartLoad(ctx context.Context, t *target.Target, opts LoadOptions) (*Load, error) {
+func StartLoad(ctx context.Context, t *target.Target, opts LoadOptions) (started *Load, err error) {
 	access, err := provision.Load(ctx, t, opts.Lifetime)
 	if err != nil {
 		return nil, err
@@ -64,10 +64,15 @@ func StartLoad(ctx context.Context, t *target.Target, opts LoadOptions) (*Load, 
 	for _, what := range access.LeftOut {
 		l.leaveOut(what)
 	}
+	defer func() { // also after a panic
+		if started == nil {
+			ctx := context.WithoutCancel(ctx)
+			err = errors.Join(err, l.Stop(ctx), l.Remove(ctx))
+		}
+	}()
 	err = l.start(ctx)
 	if err != nil {
-		ctx = context.WithoutCancel(ctx)
-		return nil, errors.Join(err, l.Stop(ctx), l.Remove(ctx))
+		return nil, err
 	}
 	return l, nil
 }

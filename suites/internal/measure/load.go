@@ -270,6 +270,7 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 	if finalErr == nil {
 		result.judge(ops, final)
 	} else {
+		result.Lost = history.Lost(ops, final) // the history or a part of the state can still prove a loss
 		finalErr = fmt.Errorf("cannot determine whether acknowledged writes were lost: %w", finalErr)
 	}
 	ctx = context.WithoutCancel(ctx)

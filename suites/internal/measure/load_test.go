@@ -65,6 +65,21 @@ func TestLostWritesAreUnknownIfVaultIsDownAtTheEnd(t *testing.T) {
 	})
 }
 
+func TestTheHistoryProvesALossIfVaultIsDownAtTheEnd(t *testing.T) {
+	under(t, func(t *testing.T, l *Load, s *simulated) {
+		err := l.clients.Flow(t.Context(), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.ops[1].Version = s.ops[0].Version
+		s.down = []time.Time{time.Now()}
+		result, _ := l.Stop(t.Context())
+		if !strings.Contains(result.String(), "acknowledged writes were lost; the first is") {
+			t.Errorf("%s, want a lost write", result)
+		}
+	})
+}
+
 // ended is a fake T that records cleanups and errors.
 type ended struct {
 	cleanups []func()

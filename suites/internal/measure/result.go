@@ -23,7 +23,7 @@ type Result struct {
 	// Operations summarizes the reads and writes through the Service, including their latency.
 	Operations probe.Availability
 	// Acknowledged is the number of writes that Vault acknowledged, and Lost lists those that were missing at
-	// the end. Both are empty if Stop could not read the final state.
+	// the end. If Stop could not read the final state, Acknowledged is 0, and Lost has only the proven losses.
 	Acknowledged int
 	Lost         []history.Loss
 	// Injections lists the faults that were injected during the load.
@@ -76,9 +76,12 @@ func (r Result) String() string {
 	}
 	parts = append(parts, longest, fmt.Sprintf("%d of %d operations failed, the others took %s at the median and %s at the 99th percentile",
 		r.Operations.Total-r.Operations.OK, r.Operations.Total, round(r.Operations.P50), round(r.Operations.P99)))
-	if r.Acknowledged > 0 {
+	switch {
+	case r.Acknowledged > 0:
 		parts = append(parts, fmt.Sprintf("%d of %d acknowledged writes were lost", len(r.Lost), r.Acknowledged))
-	} else {
+	case len(r.Lost) > 0:
+		parts = append(parts, "acknowledged writes were lost")
+	default:
 		parts = append(parts, "it is unknown whether writes were lost")
 	}
 	if len(r.Lost) > 0 {

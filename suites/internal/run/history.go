@@ -20,6 +20,11 @@ func (l *load) evaluateHistory(ctx context.Context) {
 		return
 	}
 	ops, final, _ := experiment.LastState(ctx, l.vault.target, l.traffic.Load, true) // final.Unread has the error
+	// The process may be killed during the evaluation, and rejudge needs the history.
+	err := l.traffic.save(ops)
+	if err != nil {
+		slog.Warn("cannot save the client history before its evaluation", "error", err.Error())
+	}
 	l.recorder.evaluateHistory(ctx, ops, final)
 }
 
