@@ -8,14 +8,11 @@ import (
 	"io"
 	"net/url"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-	"google.golang.org/api/option"
 	"google.golang.org/api/storage/v1"
 
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot/snapshotfile"
@@ -81,7 +78,7 @@ func (d *drill) fromBucket(ctx context.Context, text string) (*vaultcopy.Archive
 // amazonRegion excludes the regions of other providers, such as auto, for which the client would contact Amazon.
 var amazonRegion = regexp.MustCompile(`^[a-z]{2,4}(-[a-z]+)+-[0-9]+$`)
 
-// listS3 contacts only the endpoint or the region that the user has set, and takes no credentials from a metadata server.
+// listS3 contacts only the endpoint or the region that the user has set.
 func listS3(ctx context.Context, l location, visit func(object)) error {
 	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
 	address := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
@@ -92,17 +89,18 @@ func listS3(ctx context.Context, l location, visit func(object)) error {
 	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || strings.Trim(endpoint.Path, "/") != "" {
 		return errors.New("$AWS_ENDPOINT_URL must have the form https://HOST:PORT")
 	}
-	client, err := minio.New(endpoint.Host, &minio.Options{
-		Secure: endpoint.Scheme == "https", Region: region, MaxRetries: 3,
-		Creds: credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}}),
-	})
+	creds, source, err := amazonCredentials(ctx, region)
+	if err != nil {
+		return err
+	}
+	client, err := minio.New(endpoint.Host, &minio.Options{Secure: endpoint.Scheme == "https", Region: region, MaxRetries: 3, Creds: creds})
 	if err != nil {
 		return err
 	}
 	client.SetS3EnableDualstack(false) // that is another host
 	for o := range client.ListObjectsIter(ctx, l.bucket, minio.ListObjectsOptions{Prefix: l.prefix, Recursive: true}) {
 		if o.Err != nil {
-			return fmt.Errorf("%w (at %s, with $AWS_ACCESS_KEY_ID or the profile in ~/.aws)", o.Err, endpoint.Host)
+			return fmt.Errorf("%w (at %s, with %s)", o.Err, endpoint.Host, source)
 		}
 		visit(object{o.Key, o.LastModified, o.Size, func() (io.ReadCloser, error) {
 			return client.GetObject(ctx, l.bucket, o.Key, minio.GetObjectOptions{})
@@ -112,15 +110,9 @@ func listS3(ctx context.Context, l location, visit func(object)) error {
 }
 
 func listGoogle(ctx context.Context, l location, visit func(object)) error {
-	options := []option.ClientOption{option.WithScopes(storage.DevstorageReadOnlyScope)}
-	if emulator := os.Getenv("STORAGE_EMULATOR_HOST"); emulator != "" {
-		if !strings.Contains(emulator, "://") {
-			emulator = "http://" + emulator
-		}
-		options = []option.ClientOption{option.WithEndpoint(strings.TrimSuffix(emulator, "/") + "/storage/v1/"), option.WithoutAuthentication()}
-	} else if !hasGoogleCredentials() {
-		return errors.New("no Google credentials are set: run `gcloud auth application-default login`, set " +
-			"$GOOGLE_APPLICATION_CREDENTIALS, or on Google Cloud set $GCE_METADATA_HOST to metadata.google.internal")
+	options, err := googleOptions()
+	if err != nil {
+		return err
 	}
 	service, err := storage.NewService(ctx, options...)
 	if err != nil {
@@ -142,11 +134,4 @@ func listGoogle(ctx context.Context, l location, visit func(object)) error {
 		}
 		return nil
 	})
-}
-
-// hasGoogleCredentials reports whether Google's client finds credentials without searching for a metadata server.
-func hasGoogleCredentials() bool {
-	home, _ := os.UserHomeDir()
-	_, err := os.Stat(filepath.Join(home, ".config", "gcloud", "application_default_credentials.json"))
-	return err == nil || os.Getenv("GOOGLE_APPLICATION_CREDENTIALS") != "" || os.Getenv("GCE_METADATA_HOST") != ""
 }

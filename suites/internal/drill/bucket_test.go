@@ -3,25 +3,21 @@ package drill
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	. "github.com/onsi/gomega"
 	"google.golang.org/api/storage/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/base/child"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
-	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/suites/internal/drill/drilltest"
 )
 
 // withoutCloudSettings hides this machine's endpoints and credentials from a test.
@@ -29,7 +25,9 @@ func withoutCloudSettings(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	for name := range strings.FieldsSeq(`AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_PROFILE
 		AWS_ACCESS_KEY_ID AWS_ACCESS_KEY AWS_SECRET_ACCESS_KEY AWS_SECRET_KEY AWS_SESSION_TOKEN AWS_CONFIG_FILE
-		AWS_SHARED_CREDENTIALS_FILE STORAGE_EMULATOR_HOST GOOGLE_APPLICATION_CREDENTIALS GCE_METADATA_HOST`) {
+		AWS_SHARED_CREDENTIALS_FILE STORAGE_EMULATOR_HOST GOOGLE_APPLICATION_CREDENTIALS GCE_METADATA_HOST
+		AWS_WEB_IDENTITY_TOKEN_FILE AWS_ROLE_ARN AWS_ENDPOINT_URL_STS AWS_CONTAINER_CREDENTIALS_FULL_URI
+		AWS_CONTAINER_CREDENTIALS_RELATIVE_URI AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE GOOGLE_AUTH_TRUST_BOUNDARY_ENABLED`) {
 		t.Setenv(name, "")
 	}
 }
@@ -148,35 +146,12 @@ func TestNoServerIsContactedUnlessTheUserNamesIt(t *testing.T) {
 
 // startS3 runs SeaweedFS on the loopback address, and sets the variables that select it.
 func startS3(t *testing.T) *minio.Client {
-	program, dir, port := testprogram.SeaweedFS(t), t.TempDir(), testprogram.Port(t)
-	identities := filepath.Join(dir, "s3.json")
-	testutil.WriteFile(t, identities,
-		`{"identities": [{"name": "test", "credentials": [{"accessKey": "id", "secretKey": "secret"}], "actions": ["Admin"]}]}`)
-	args := []string{
-		"server", "-ip=127.0.0.1", "-master.telemetry=false", "-dir=" + dir, "-master.volumeSizeLimitMB=16", "-volume.minFreeSpace=0",
-		"-s3", "-s3.config=" + identities, "-s3.port.iceberg=0", fmt.Sprint("-s3.port=", port),
-	}
-	for name := range strings.FieldsSeq("s3.port.grpc master.port master.port.grpc volume.port volume.port.grpc filer.port filer.port.grpc") {
-		args = append(args, fmt.Sprintf("-%s=%d", name, testprogram.Port(t)))
-	}
+	program := testprogram.SeaweedFS(t)
 	withoutCloudSettings(t)
-	command := exec.Command(program, args...)
-	command.Dir = dir
-	server, err := child.Start(command, filepath.Join(dir, "log"))
-	must(t, err)
-	t.Cleanup(func() {
-		must(t, server.Kill())
-		if t.Failed() {
-			t.Log(child.Tail(filepath.Join(dir, "log"), 4000))
-		}
-	})
-	address := fmt.Sprint("127.0.0.1:", port)
-	t.Setenv("AWS_ENDPOINT_URL", "http://"+address)
-	t.Setenv("AWS_ACCESS_KEY_ID", "id")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-	client, err := minio.New(address, &minio.Options{Creds: credentials.NewEnvAWS(), MaxRetries: 1})
-	must(t, err)
-	NewWithT(t).Eventually(client.MakeBucket, "3m", "250ms").WithArguments(t.Context(), "backups", minio.MakeBucketOptions{}).Should(Succeed())
+	client := drilltest.StartSeaweedFS(t, program)
+	t.Setenv("AWS_ENDPOINT_URL", client.EndpointURL().String())
+	t.Setenv("AWS_ACCESS_KEY_ID", drilltest.AccessKey)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", drilltest.SecretKey)
 	return client
 }
 
