@@ -16,18 +16,18 @@ func (c *Call) retrieveCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "retrieve DIR",
-		Short: "Copy the reports of the nightly CronJob from the cluster",
-		Long: `Copy the reports from the volume of the nightly CronJob to DIR, and build history.html there. Runs that DIR already
-contains are kept. A temporary pod reads the volume. One call copies at most 4 GiB and 50,000 files.
-In vaultproof-system, you need get and list on CronJobs; get, list, create and delete on pods; and get and create on pods/exec.
+		Short: "Copy the reports of the nightly jobs from the cluster",
+		Long: `Copy the reports of a Vault's nightly audits, drills and failover tests to DIR, and build history.html there. Runs that
+DIR already contains are kept. A temporary pod reads each CronJob's volume, and copies at most 4 GiB and 50,000 files.
+In vaultproof-system, you need list on CronJobs; get, list, create and delete on pods; and get and create on pods/exec.
 
-Exit codes: 0 the reports were copied, 2 the volume has none, 3 the copy failed.`,
+Exit codes: 0 the reports were copied, 2 the volumes have none, 3 the copy failed.`,
 		Example: "  vaultproof retrieve --context staging nightly",
 		Args:    oneArg("directory", "nightly"),
 		RunE:    c.action(func(ctx context.Context) error { return c.retrieve(ctx, c.args[0], all) }),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also copy each run's timeline, client history and diagnostics bundle")
-	c.useAs(cmd, "namespace", "Vault's `NAMESPACE`, if several Vaults have a nightly run")
+	c.useAs(cmd, "namespace", "Vault's `NAMESPACE`, if several Vaults have a nightly job")
 	return c.use(cmd, clusterFlags...)
 }
 
@@ -46,7 +46,7 @@ func (c *Call) retrieve(ctx context.Context, dir string, all bool) error {
 		return coded{err, exitInfrastructure}
 	}
 	if len(runs) == 0 {
-		return coded{errors.New("the volume has no reports: wait until a job of the CronJob has ended"), exitInconclusive}
+		return coded{errors.New("the volumes have no reports: wait until a nightly job has ended"), exitInconclusive}
 	}
 	if err := report.WriteHistory(dir); err != nil {
 		return coded{err, exitInfrastructure}

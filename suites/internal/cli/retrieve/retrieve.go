@@ -1,4 +1,4 @@
-// Package retrieve copies the results of nightly runs from the volume of their CronJob.
+// Package retrieve copies the results of nightly runs from the volumes of their CronJobs.
 package retrieve
 
 import (
@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -30,10 +32,10 @@ const (
 	podLifetime = 30 * time.Minute
 )
 
-// Source is a cluster with the CronJob.
+// Source is a cluster with the CronJobs.
 type Source struct {
 	Client    kubernetes.Interface
-	Namespace string // if set, selects the CronJob of that Vault
+	Namespace string // if set, selects the CronJobs of that Vault
 	// Exec runs a command in a pod.
 	Exec func(ctx context.Context, command kube.Command, stdout io.Writer) error
 }
@@ -46,9 +48,26 @@ func From(config *rest.Config) (Source, error) {
 	}}, err
 }
 
-// Copy copies the reports of each run, or all its files, to dir, and returns the IDs of the runs in order.
-func (s Source) Copy(ctx context.Context, dir string, allFiles bool) (runs []string, err error) {
-	pod, err := s.helperPod(ctx)
+// Copy copies the reports of each run of a Vault's jobs, or all its files, to dir. It returns the IDs of the runs, oldest
+// first.
+func (s Source) Copy(ctx context.Context, dir string, allFiles bool) (runs []string, _ error) {
+	cronJobs, err := s.cronJobs(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("reading the CronJobs in namespace %s: %w; check --context and -n", target.SystemNamespace, err)
+	}
+	for _, cronJob := range cronJobs {
+		copied, err := s.copyVolume(ctx, &cronJob, dir, allFiles)
+		if err != nil {
+			return nil, fmt.Errorf("CronJob %s: %w", cronJob.Name, err)
+		}
+		runs = append(runs, copied...)
+	}
+	slices.SortFunc(runs, func(a, b string) int { return strings.Compare(runStart.FindString(a), runStart.FindString(b)) })
+	return runs, nil
+}
+
+func (s Source) copyVolume(ctx context.Context, cronJob *batchv1.CronJob, dir string, allFiles bool) (runs []string, err error) {
+	pod, err := s.helperPod(ctx, cronJob)
 	if err != nil {
 		return nil, err
 	}
@@ -78,18 +97,14 @@ func (s Source) Copy(ctx context.Context, dir string, allFiles bool) (runs []str
 
 // helperPod returns a pod that mounts the CronJob's volume read-only. It has the user, the placement and the pull
 // secrets of the CronJob's pods, and none of their tokens or variables.
-func (s Source) helperPod(ctx context.Context) (*corev1.Pod, error) {
-	cronJob, err := Find(ctx, s.Client, s.Namespace)
-	if err != nil {
-		return nil, fmt.Errorf("reading the CronJob in namespace %s: %w; check --context and -n", target.SystemNamespace, err)
-	}
+func (s Source) helperPod(ctx context.Context, cronJob *batchv1.CronJob) (_ *corev1.Pod, err error) {
 	spec := cronJob.Spec.JobTemplate.Spec.Template.Spec
 	runner := kube.Container(spec, runnerName)
 	image := lastFlag(cronJob, "prober-image")
 	i := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == volumeName && v.PersistentVolumeClaim != nil })
 	if i < 0 || image == "" {
-		return nil, fmt.Errorf("CronJob %s requires a container %q with -prober-image=IMAGE, and a volume %q with a PVC: "+
-			"compare it with deploy/nightly/base/cronjob.yaml", cronJob.Name, runnerName, volumeName)
+		return nil, fmt.Errorf("it requires a container %q with -prober-image=IMAGE, and a volume %q with a PVC: "+
+			"compare it with deploy/nightly/base/cronjob.yaml", runnerName, volumeName)
 	}
 	spec.NodeName, err = s.nodeUsing(ctx, spec.Volumes[i].PersistentVolumeClaim.ClaimName)
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 )
 
 // clusterWithCronJob returns a cluster with the shipped CronJob, in which pods start immediately.
@@ -51,7 +52,7 @@ func TestHelperPod(t *testing.T) {
 		g.Expect(client.Tracker().Add(pod)).To(Succeed())
 	}
 	addRun("node-a", corev1.PodFailed)
-	pod, err := Source{Client: client}.helperPod(t.Context())
+	pod, err := Source{Client: client}.helperPod(t.Context(), cronJob)
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(pod.Spec.NodeName).To(BeEmpty())
 	g.Expect(pod.Spec.SecurityContext).To(Equal(runner.SecurityContext))
@@ -63,7 +64,7 @@ func TestHelperPod(t *testing.T) {
 	g.Expect(helper.VolumeMounts).To(ConsistOf(HaveField("ReadOnly", true)))
 
 	addRun("node-b", corev1.PodRunning)
-	g.Expect(Source{Client: client}.helperPod(t.Context())).To(HaveField("Spec.NodeName", "node-b"))
+	g.Expect(Source{Client: client}.helperPod(t.Context(), cronJob)).To(HaveField("Spec.NodeName", "node-b"))
 }
 
 func TestCopyDeletesItsPod(t *testing.T) {
@@ -106,38 +107,64 @@ func TestCopyDeletesItsPod(t *testing.T) {
 
 func TestCopyRequiresTheCronJob(t *testing.T) {
 	_, err := Source{Client: fake.NewClientset()}.Copy(t.Context(), t.TempDir(), false)
-	NewWithT(t).Expect(err).To(MatchError(ContainSubstring(`"vaultproof-nightly" not found`)))
+	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("no nightly job")))
+}
+
+// addCronJob adds a copy of the shipped CronJob for another job or Vault. Its PVC has the CronJob's name.
+func addCronJob(t *testing.T, client *fake.Clientset, shipped *batchv1.CronJob, prefix, namespace string) {
+	added := shipped.DeepCopy()
+	added.Name = NameFor(prefix, namespace)
+	pod := &added.Spec.JobTemplate.Spec.Template.Spec
+	pod.Volumes[0].PersistentVolumeClaim.ClaimName = added.Name
+	pod.Containers[0].Args = append(pod.Containers[0].Args, "--namespace="+namespace)
+	NewWithT(t).Expect(client.Tracker().Add(added)).To(Succeed())
+}
+
+// copyFrom copies volumes that have the given run, by the name of their PVC.
+func copyFrom(t *testing.T, source Source, runs map[string]string) ([]string, error) {
+	source.Exec = func(ctx context.Context, command kube.Command, stdout io.Writer) error {
+		pod, err := source.Client.CoreV1().Pods(command.Namespace).Get(ctx, command.Pod, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		_, err = archiveOf(t, tar.Header{Name: runs[pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName] + "/report.json"}).WriteTo(stdout)
+		return err
+	}
+	return source.Copy(t.Context(), t.TempDir(), false)
 }
 
 func TestEachVaultHasItsOwnCronJob(t *testing.T) {
 	g := NewWithT(t)
-	client, first := clusterWithCronJob(t)
-	second := first.DeepCopy()
-	second.Name = CronJob + "-keys"
-	second.Spec.JobTemplate.Spec.Template.Spec.Volumes[0].PersistentVolumeClaim.ClaimName = "of-keys"
-	g.Expect(client.Tracker().Add(second)).To(Succeed())
+	client, shipped := clusterWithCronJob(t)
+	addCronJob(t, client, shipped, CronJob, "keys")
+	runs := map[string]string{"vaultproof-artifacts": first, "vaultproof-nightly-keys": second}
 
-	for namespace, claim := range map[string]string{"": "vaultproof-artifacts", "vault": "vaultproof-artifacts", "keys": "of-keys"} {
-		pod, err := Source{Client: client, Namespace: namespace}.helperPod(t.Context())
-		g.Expect(err).NotTo(HaveOccurred())
-		g.Expect(pod.Spec.Volumes).To(ConsistOf(HaveField("PersistentVolumeClaim.ClaimName", claim)), namespace)
+	for namespace, run := range map[string]string{"": first, "vault": first, "keys": second} {
+		g.Expect(copyFrom(t, Source{Client: client, Namespace: namespace}, runs)).To(ConsistOf(run), namespace)
 	}
-	_, err := Source{Client: client, Namespace: "other"}.helperPod(t.Context())
-	g.Expect(err).To(MatchError(ContainSubstring(`"vaultproof-nightly-other" not found`)))
+	_, err := copyFrom(t, Source{Client: client, Namespace: "other"}, runs)
+	g.Expect(err).To(MatchError(ContainSubstring("no nightly job")))
 
-	g.Expect(client.BatchV1().CronJobs(first.Namespace).Delete(t.Context(), first.Name, metav1.DeleteOptions{})).To(Succeed())
-	g.Expect(Find(t.Context(), client, "")).To(HaveField("Name", second.Name), "the only job needs no namespace")
+	g.Expect(client.BatchV1().CronJobs(shipped.Namespace).Delete(t.Context(), shipped.Name, metav1.DeleteOptions{})).To(Succeed())
+	g.Expect(copyFrom(t, Source{Client: client}, runs)).To(ConsistOf(second), "the only Vault needs no namespace")
 
-	third := second.DeepCopy()
-	third.Name = NameFor("other")
-	g.Expect(client.Tracker().Add(third)).To(Succeed())
-	_, err = Source{Client: client}.helperPod(t.Context())
+	addCronJob(t, client, shipped, AuditCronJob, "other")
+	_, err = copyFrom(t, Source{Client: client}, runs)
 	g.Expect(err).To(MatchError(MatchRegexp("several Vaults.* -n")))
+}
+
+func TestAllJobsOfAVaultAreCopied(t *testing.T) {
+	client, shipped := clusterWithCronJob(t)
+	addCronJob(t, client, shipped, AuditCronJob, "vault")
+	addCronJob(t, client, shipped, DrillCronJob, "vault")
+	drill := vaultcopy.DrillID + "-20261229t033000"
+	runs := map[string]string{"vaultproof-artifacts": first, "vaultproof-drill-vault": drill, "vaultproof-audit-vault": second}
+	NewWithT(t).Expect(copyFrom(t, Source{Client: client}, runs)).To(Equal([]string{first, drill, second}))
 }
 
 func TestLongNamespacesGetDistinctValidNames(t *testing.T) {
 	g := NewWithT(t)
-	a, b := NameFor(strings.Repeat("a", 62)+"a"), NameFor(strings.Repeat("a", 62)+"b")
+	a, b := NameFor(CronJob, strings.Repeat("a", 62)+"a"), NameFor(CronJob, strings.Repeat("a", 62)+"b")
 	g.Expect(len(a)).To(BeNumerically("<=", 52))
 	g.Expect(a).NotTo(Equal(b))
 }
