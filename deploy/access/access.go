@@ -1,5 +1,5 @@
-// Package access contains the least permissions that the upgrade commands and the profile failover need in Kubernetes
-// and in Vault.
+// Package access contains the least permissions that the gate, the drill, upgrades and the profile failover need in
+// Kubernetes and in Vault.
 // Not intended for use outside vaultproof.
 package access
 
@@ -33,6 +33,7 @@ var (
 	UpgradeRun      = Parts{"base", "upgrade-check", "load", "upgrade-run"}
 	Failover        = Parts{"base", "load", "failover"}
 	Rollback        = Parts{"base", "rollback"}
+	StackLogin      = Parts{"auth-delegator"}
 )
 
 // WithChaosMesh adds the permissions for faults that require Chaos Mesh.

@@ -1,5 +1,5 @@
 # For the commands that replace Vault's pods under load, with base.yaml. A pod in vaultproof-system can run as any
-# service account there, including that of the nightly job.
+# service account there, including those of the nightly jobs, and mount the keys of a nightly drill.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

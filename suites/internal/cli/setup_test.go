@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+	batchv1 "k8s.io/api/batch/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -70,6 +72,33 @@ func TestSetupNamesEachNightlyRunAfterItsNamespace(t *testing.T) {
 	}
 }
 
+func TestSetupSchedulesAFailoverTestByDefault(t *testing.T) {
+	withoutCluster(t)
+	unnamed, _ := printSetup(t, "nightly", "-n", "a", "--registry", "r.example")
+	named, _ := printSetup(t, "nightly", "failover", "-n", "a", "--registry", "r.example")
+	NewWithT(t).Expect(named).To(Equal(unnamed))
+}
+
+func TestTheDrillAcceptsTheArgumentsOfItsCronJob(t *testing.T) {
+	g := NewWithT(t)
+	withoutCluster(t)
+	_, objects := printSetup(t, strings.Fields("nightly drill s3://backups -n a --registry r.example --allow-seal-access")...)
+	var cronJob batchv1.CronJob
+	g.Expect(runtime.DefaultUnstructuredConverter.FromUnstructured(objects.Find("CronJob", "vaultproof-drill-a").Object, &cronJob)).To(Succeed())
+	line := strings.Join(cronJob.Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args, " ")
+
+	dir := t.TempDir()
+	writeFile(t, dir, "target.yaml", "{}")
+	writeFile(t, dir, "accepted.yaml", "[]")
+	line = strings.NewReplacer(
+		"/settings", dir, "/artifacts", t.TempDir(), "/keys", "testdata/migrate/init.txt",
+		"$(REGISTRY)", "r.example", "$(CLUSTER_NAME)", "", "$(PUSHGATEWAY)", "", "$(WEBHOOK)", "",
+	).Replace(line)
+	stdout, _, err := execute(t, strings.Fields(line)...)
+	g.Expect(ExitCode(err)).To(Equal(exitInfrastructure), "%v", err)
+	g.Expect(stdout).To(ContainSubstring("/dev/null"), "outside a pod, only the cluster is missing")
+}
+
 func TestSetupRefusesBadInput(t *testing.T) {
 	withoutCluster(t)
 	for args, want := range map[string]string{
@@ -81,6 +110,16 @@ func TestSetupRefusesBadInput(t *testing.T) {
 		"failover -n a --trials 1": "--trials does not apply",
 		"nightly -n a":             "--registry is required",
 		"nightly -n a --user bob":  "--user does not apply",
+
+		"":                                        "exactly one job",
+		"audit drill":                             "exactly one job",
+		"nightly gate -n a":                       `unknown job "nightly gate"`,
+		"nightly audit -n a --trials 1":           "--trials does not apply",
+		"nightly -n a --allow-seal-access":        "--allow-seal-access does not apply",
+		"nightly drill --policy":                  "needs no policy",
+		"nightly drill a.snap -n a":               "s3://BUCKET/PREFIX",
+		"nightly drill s3://id:secret@b -n a":     "without credentials",
+		"nightly drill -n a --registry r.example": "no hardened stack was found",
 
 		"gate -n a --no-secrets":                        "--no-secrets does not apply",
 		"gate --policy --revoke":                        "vault policy delete",

@@ -10,8 +10,6 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-
-	"github.com/vaultproof/vaultproof/deploy/access"
 )
 
 const reference = "---\napiVersion: %s\nkind: %s\nmetadata: {namespace: %q, name: %q}\n"
@@ -25,7 +23,7 @@ func (j Job) bindings(opts Options, suffix string) (all []binding) {
 	return all
 }
 
-// Revocation returns the objects whose deletion ends the job's access: its bindings, and for nightly the Vault's
+// Revocation returns the objects whose deletion ends the job's access: its bindings, and a nightly job's
 // CronJob. It omits the roles, which other jobs may use, and which grant nothing without a binding.
 func (j Job) Revocation(ctx context.Context, c kubernetes.Interface, opts Options) (text string, _ error) {
 	namespaced, namespacedErr := c.RbacV1().RoleBindings("").List(ctx, metav1.ListOptions{})
@@ -40,19 +38,12 @@ func (j Job) Revocation(ctx context.Context, c kubernetes.Interface, opts Option
 	for _, b := range clusterWide.Items {
 		live[binding{"ClusterRoleBinding", "", b.Name}] = b.Subjects
 	}
-	cron := opts.Installed
-	// The hardened stack's CronJob can have the same name, but another service account.
-	hasCronJob := cron != nil && cron.Spec.JobTemplate.Spec.Template.Spec.ServiceAccountName == access.Account
-	if j == Nightly && hasCronJob {
+	cron, subject := opts.Installed, j.subject(opts)
+	// The CronJob of deploy/nightly can have the same name, but another service account.
+	if j.Scheduled() && cron != nil && cron.Spec.JobTemplate.Spec.Template.Spec.ServiceAccountName == subject.Name {
 		text = fmt.Sprintf(reference, "batch/v1", "CronJob", cron.Namespace, cron.Name)
 	}
-	subject := rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Namespace: access.Namespace, Name: access.Account}
-	if opts.User != "" {
-		subject = rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: opts.User}
-	} else if j == Audit {
-		subject.Namespace, subject.Name = opts.Namespace, "vaultproof-audit"
-	}
-	opts.ChaosMesh, opts.NoSecrets = true, false
+	opts.ChaosMesh, opts.NoSecrets, opts.Stack, opts.OtherKeyStore = true, false, true, true // all that it may have
 	own := j.bindings(opts, j.suffix(opts))
 	// Several jobs may share a binding that is named only after its user, so that one is reported and not revoked.
 	for _, b := range slices.Concat(own, j.bindings(opts, userSuffix(opts.User))) {

@@ -62,6 +62,7 @@ func cronJobOf(serviceAccount string) *batchv1.CronJob {
 func TestRevocationLeavesExactlyTheOtherGrant(t *testing.T) {
 	in := func(namespace, user string) Options { return Options{Namespace: namespace, User: user} }
 	chaos := Options{Namespace: "a", ChaosMesh: true}
+	stack := Options{Namespace: "a", Stack: true, OtherKeyStore: true}
 	for name, c := range map[string]struct{ revoked, other grant }{
 		"another job":                {grant{job: Rollback, opts: in("a", "bob")}, grant{job: Upgrade, opts: in("a", "bob")}},
 		"the shared check":           {grant{job: Gate, opts: in("a", "")}, grant{job: Upgrade, opts: in("a", "")}},
@@ -74,6 +75,9 @@ func TestRevocationLeavesExactlyTheOtherGrant(t *testing.T) {
 		"Chaos Mesh":                 {grant{job: Failover, opts: chaos}, grant{job: Failover, opts: in("b", "")}},
 		"another Vault's Chaos Mesh": {grant{job: Failover, opts: in("b", "")}, grant{job: Failover, opts: chaos}},
 		"the audit's account":        {grant{job: Audit, opts: in("a", "")}, grant{job: Audit, opts: in("b", "")}},
+		"a nightly audit":            {grant{job: NightlyAudit, opts: stack}, grant{job: Audit, opts: in("a", "")}},
+		"a nightly drill":            {grant{job: NightlyDrill, opts: stack}, grant{job: Nightly, opts: stack}},
+		"the stack's nightly":        {grant{job: Nightly, opts: stack}, grant{job: NightlyDrill, opts: stack}},
 		"an audit":                   {grant{job: Audit, opts: in("a", "bob")}, grant{job: Audit, opts: in("a", "")}},
 	} {
 		t.Run(name, func(t *testing.T) {
