@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -41,15 +42,21 @@ type Receiver struct {
 	received Exports
 }
 
-// Start listens on this machine's address in the nodes' network, which pods can reach.
+// Start runs a receiver that pods can reach.
 func Start(t *testing.T, client kubernetes.Interface) *Receiver {
+	r := &Receiver{}
+	r.URL = Serve(t, client, r)
+	return r
+}
+
+// Serve listens on this machine's address in the nodes' network, which pods can reach, and returns the URL.
+func Serve(t *testing.T, client kubernetes.Interface, handler http.Handler) string {
 	listener, err := net.Listen("tcp", net.JoinHostPort(addressForNodes(t, client), "0"))
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
-	r := &Receiver{URL: "http://" + listener.Addr().String()}
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: r}}
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
 	server.Start()
 	t.Cleanup(server.Close)
-	return r
+	return server.URL
 }
 
 func addressForNodes(t *testing.T, client kubernetes.Interface) string {
@@ -121,7 +128,9 @@ func ExpectAlert(t *testing.T, passed, failed Exports) {
 	g.Expect(err).NotTo(HaveOccurred())
 	rules := testalerts.Parse(t, text)
 	for _, metric := range rules.Metrics() {
-		g.Expect(failed.Series).To(HaveKey(HavePrefix(metric + "{")))
+		if !strings.HasPrefix(metric, "kube_") { // of kube-state-metrics
+			g.Expect(failed.Series).To(HaveKey(HavePrefix(metric + "{")))
+		}
 	}
 	const alert = "VaultproofRunFailed"
 	night := func(name string, sent Exports, fired ...string) testalerts.Scenario {
