@@ -308,16 +308,20 @@
     - {estimate: 4.5, run: TestBystander/(killed_restart_then_seal|failover)}
 
 - name: nightly
-  purpose: The CronJob reports a broken Vault in its message, alert and page, and logs in to a chart's Vault.
-  measured: 3.4 min # on a busy machine, without the chart's Vault
-  timeout: 30
+  purpose: The CronJobs report a broken Vault and a truncated backup in their messages, alerts and page.
+  measured: 3.4 min # on a busy machine, only the first case
+  timeout: 45
   needs: stack
   package: ./suites/internal/e2e/nightly
-  prepare: command -v promtool || $(command -v sudo) apt-get install -y -qq --no-install-recommends prometheus
+  prepare: >-
+    command -v promtool && command -v prometheus-pushgateway ||
+    $(command -v sudo) apt-get install -y -qq --no-install-recommends prometheus prometheus-pushgateway
   cases:
     - {estimate: 3.5, run: TestBrokenVaultIsReported}
+    - {estimate: 3.5, run: TestTruncatedBackupIsReported}
     - {estimate: 2.5, run: TestOwnVaultWithoutAStoredToken}
     - {estimate: 1, run: TestSetupGivesEachVaultItsNightlyRun|TestSetupRevokesOneJob}
+    - {estimate: 3.5, run: TestJobsOfTheStack}
 
 - name: manual
   purpose: The commands of the manual's jobs work on the reference Vault. KEEP=yes leaves it running.

@@ -44,7 +44,7 @@ func loseZone(t *testing.T, artifacts string, args ...string) *harness.Process {
 // The rule waits for two minutes, so the alert fires only if the fault's renewal does not interrupt it.
 func TestHeldZoneLossFiresItsAlert(t *testing.T) {
 	g, artifacts := NewWithT(t), harness.Reports(t, t.Name())
-	address := strings.Replace(startPrometheus(t, rules(t)).address, "//", "//sre:hunter2@", 1)
+	address := strings.Replace(startPrometheus(t, rules(t)).URL, "//", "//sre:hunter2@", 1)
 	run := loseZone(t, artifacts, "--hold", "3m5s", "--prometheus", address, "--expect-alerts", alert).Run()
 	got := run.Report(artifacts)
 	g.Expect(expect.Verify(got, expect.Passes("RES-13"))).To(Succeed())
@@ -60,7 +60,7 @@ func TestHeldZoneLossFiresItsAlert(t *testing.T) {
 func TestDeletedRuleFailsTheRun(t *testing.T) {
 	g, artifacts := NewWithT(t), harness.Reports(t, t.Name())
 	rule := regexp.MustCompile(`(?m)^      - alert: ` + alert + `\n(        .*\n)+`)
-	address := startPrometheus(t, rule.ReplaceAll(rules(t), nil)).address
+	address := startPrometheus(t, rule.ReplaceAll(rules(t), nil)).URL
 	run := loseZone(t, artifacts, "--hold", "3m5s", "--prometheus", address, "--expect-alerts", alert).Run()
 	g.Expect(run.ExitCode()).To(Equal(1))
 	g.Expect(expect.Check(t, run.Report(artifacts), "RES-13").Reason).To(ContainSubstring("no alerting rule named " + alert))
@@ -69,7 +69,7 @@ func TestDeletedRuleFailsTheRun(t *testing.T) {
 func TestUnreachablePrometheusIsInconclusive(t *testing.T) {
 	g, artifacts := NewWithT(t), harness.Reports(t, t.Name())
 	var address string
-	t.Run("start and stop", func(t *testing.T) { address = startPrometheus(t, rules(t)).address })
+	t.Run("start and stop", func(t *testing.T) { address = startPrometheus(t, rules(t)).URL })
 	run := loseZone(t, artifacts, "--prometheus", address).Run()
 	g.Expect(run.ExitCode()).To(Equal(2))
 	g.Expect(run.Report(artifacts).Faults).To(BeEmpty())
@@ -78,9 +78,9 @@ func TestUnreachablePrometheusIsInconclusive(t *testing.T) {
 func TestExpressionEndsTheFault(t *testing.T) {
 	g, artifacts := NewWithT(t), harness.Reports(t, t.Name())
 	p := startPrometheus(t, rules(t))
-	run := loseZone(t, artifacts, "--hold", "10m", "--prometheus", p.address, "--stop-if", "up == 0").Start()
+	run := loseZone(t, artifacts, "--hold", "10m", "--prometheus", p.URL, "--stop-if", "up == 0").Start()
 	g.Eventually(partitions, 3*time.Minute, time.Second).WithArguments(t.Context(), t).ShouldNot(BeZero())
-	g.Eventually(p.series, time.Minute, 200*time.Millisecond).WithArguments(t.Context(), "up == 0").ShouldNot(BeEmpty())
+	g.Eventually(p.Series, time.Minute, 200*time.Millisecond).WithArguments(t.Context(), "up == 0").ShouldNot(BeEmpty())
 	since := time.Now()
 	g.Eventually(partitions, 10*time.Second, 200*time.Millisecond).WithArguments(t.Context(), t).Should(BeZero())
 	t.Logf("the fault ended %s after the expression became true", time.Since(since))

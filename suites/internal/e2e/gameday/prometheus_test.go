@@ -5,72 +5,40 @@ package gameday
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
 	. "github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/api"
-	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
-	"github.com/prometheus/common/model"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/promserver"
 )
 
 // scrapeConfig is the job vault-sidecar of deploy/monitoring/scrape.yaml, for a Prometheus outside the cluster.
 const scrapeConfig = `
-rule_files: [rules.yaml]
 scrape_configs:
   - job_name: vault-sidecar
     scrape_interval: 15s
     static_configs:
 `
 
-type prometheus struct {
-	address string
-	api     v1.API
-}
-
 // startPrometheus starts a Prometheus with these rules, and waits until it has scraped every pod.
-func startPrometheus(t *testing.T, rules []byte) prometheus {
+func startPrometheus(t *testing.T, rules []byte) promserver.Server {
 	t.Helper()
-	dir, config := t.TempDir(), scrapeConfig
-	relay := startRelay(t)
+	config, relay := scrapeConfig, startRelay(t)
 	for i := range stack.Pods {
 		config += fmt.Sprintf("      - {targets: [%q], labels: {__metrics_path__: /vault-%d, namespace: %s, pod: vault-%[2]d}}\n",
 			relay, i, stack.DefaultNamespace)
 	}
-	harness.Must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
-	harness.Must(t, os.WriteFile(filepath.Join(dir, "rules.yaml"), rules, 0o600))
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	harness.Must(t, err)
-	harness.Must(t, free.Close())
-	server := exec.CommandContext(t.Context(), "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
-		"--log.level=warn", "--web.listen-address="+free.Addr().String())
-	server.Dir, server.Stderr = dir, t.Output()
-	harness.Must(t, server.Start())
-	t.Cleanup(func() { _ = server.Wait() }) // the context has killed it
-	address := "http://" + free.Addr().String()
-	client, err := api.NewClient(api.Config{Address: address})
-	harness.Must(t, err)
-	p := prometheus{address, v1.NewAPI(client)}
-	NewWithT(t).Eventually(p.series, time.Minute, time.Second).WithArguments(t.Context(), "up == 1").Should(HaveLen(stack.Pods))
+	p := promserver.Start(t, config, rules)
+	NewWithT(t).Eventually(p.Series, time.Minute, time.Second).WithArguments(t.Context(), "up == 1").Should(HaveLen(stack.Pods))
 	return p
-}
-
-func (p prometheus) series(ctx context.Context, query string) (model.Vector, error) {
-	value, _, _, err := p.api.Query(ctx, query, time.Time{})
-	series, _ := value.(model.Vector)
-	return series, err
 }
 
 // startRelay serves each pod's metrics at /POD, because this machine has no route to pods. The API server's proxy uses

@@ -97,8 +97,12 @@ func installCronJob(t *testing.T, config *rest.Config, client kubernetes.Interfa
 	g.Expect(applier.Delete(t.Context(), objects)).To(Succeed()) // the volume of a killed test has its runs
 	t.Cleanup(func() { g.Expect(applier.Delete(context.WithoutCancel(t.Context()), objects)).To(Succeed()) })
 	g.Expect(applier.Apply(t.Context(), objects)).To(Succeed())
-	live, err := client.BatchV1().CronJobs(target.SystemNamespace).Get(t.Context(), retrieve.CronJob, metav1.GetOptions{})
-	g.Expect(err).NotTo(HaveOccurred())
+	return findCronJob(t, client, retrieve.CronJob)
+}
+
+func findCronJob(t *testing.T, client kubernetes.Interface, name string) cronJob {
+	live, err := client.BatchV1().CronJobs(target.SystemNamespace).Get(t.Context(), name, metav1.GetOptions{})
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	return cronJob{live, kube.Helpers{Client: client, Namespace: target.SystemNamespace, Purpose: "nightly"}}
 }
 

@@ -4,12 +4,14 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
@@ -50,9 +52,9 @@ func TestOwnVaultWithoutAStoredToken(t *testing.T) {
 	sink := receiver.Start(t, client)
 	objects := render(t, ownVaultOverlay, sink.URL)
 	loadSuitesImage(t)
-	admin := deployChartVault(t)
+	_, admin := deployChartVault(t, 3, shape.Transit)
 	granted.For(t, admin, access.Failover) // the CronJob gets its roles and its policy, but not its token
-	g.Expect(admin.WithRoot(t.Context(), allowLogin)).To(Succeed())
+	allowLogin(t, admin, "vaultproof-nightly", access.Account, accesstest.Policy)
 
 	code, log := installCronJob(t, config, client, objects).run(t, "own-vault")
 	t.Logf("the job's log:\n%s", log)
@@ -68,14 +70,14 @@ func TestOwnVaultWithoutAStoredToken(t *testing.T) {
 	})).To(Succeed())
 }
 
-// deployChartVault deploys a Vault with auto-unseal until the test ends, and returns it with its root token.
-func deployChartVault(t *testing.T) *target.Target {
+// deployChartVault deploys a Vault until the test ends. The target has its root token.
+func deployChartVault(t *testing.T, replicas int, unsealer shape.Unsealer) (*shape.Vault, *target.Target) {
 	config := harness.Config(t)
 	image, err := shape.LoadVault(t.Context(), kindenv.Environment(t), kindenv.Nodes(t), images.PortableVault)
 	harness.Must(t, err)
 	vault, err := shape.New(config, shape.Shape{
 		Name: "nightly", InNamespace: chartNamespace, Image: image,
-		ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Transit,
+		ReadyOnly: true, Replicas: replicas, Storage: shape.Raft, Unsealer: unsealer,
 	})
 	harness.Must(t, err)
 	harness.Cleanup(t, vault.Remove)
@@ -84,24 +86,33 @@ func deployChartVault(t *testing.T) *target.Target {
 	harness.Must(t, os.WriteFile(tokenFile, []byte(vault.Token), 0o600))
 	admin, err := target.Find(t.Context(), config, target.Options{Namespace: chartNamespace, TokenFile: tokenFile})
 	harness.Must(t, err)
-	return admin
+	return vault, admin
 }
 
-// allowLogin configures Kubernetes auth as the manual does.
-func allowLogin(ctx context.Context, root *api.Client) error {
-	err := root.Sys().EnableAuthWithOptionsWithContext(ctx, "kubernetes", &api.EnableAuthOptions{Type: "kubernetes"})
-	if err != nil {
-		return err
+// allowLogin configures Kubernetes auth until the test ends, as the manual does.
+func allowLogin(t *testing.T, admin *target.Target, role, account, policy string) {
+	config := map[string]any{"kubernetes_host": "https://kubernetes.default.svc"}
+	binding := map[string]any{
+		"bound_service_account_names": account, "bound_service_account_namespaces": access.Namespace,
+		"audience": "vaultproof", "token_policies": policy, "token_ttl": "1h",
 	}
-	_, err = root.Logical().WriteWithContext(ctx, "auth/kubernetes/config", map[string]any{
-		"kubernetes_host": "https://kubernetes.default.svc",
-	})
-	if err != nil {
-		return err
+	if admin.Custody != nil { // the stack
+		ca, err := admin.Client.CoreV1().ConfigMaps(admin.Namespace).Get(t.Context(), "kube-root-ca.crt", metav1.GetOptions{})
+		harness.Must(t, err)
+		config["kubernetes_ca_cert"], config["disable_local_ca_jwt"] = ca.Data["ca.crt"], true
+		delete(binding, "audience")
 	}
-	_, err = root.Logical().WriteWithContext(ctx, "auth/kubernetes/role/vaultproof-nightly", map[string]any{
-		"bound_service_account_names": access.Account, "bound_service_account_namespaces": access.Namespace,
-		"audience": "vaultproof", "token_policies": accesstest.Policy, "token_ttl": "1h",
+	harness.Must(t, admin.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
+		harness.Must(t, root.Sys().EnableAuthWithOptionsWithContext(ctx, "kubernetes", &api.EnableAuthOptions{Type: "kubernetes"}))
+		_, configErr := root.Logical().WriteWithContext(ctx, "auth/kubernetes/config", config)
+		_, roleErr := root.Logical().WriteWithContext(ctx, "auth/kubernetes/role/"+role, binding)
+		return errors.Join(configErr, roleErr)
+	}))
+	cleanUpVault(t, admin, func(ctx context.Context, root *api.Client) error {
+		return root.Sys().DisableAuthWithContext(ctx, "kubernetes")
 	})
-	return err
+}
+
+func cleanUpVault(t *testing.T, admin *target.Target, do func(context.Context, *api.Client) error) {
+	harness.Cleanup(t, func(ctx context.Context) error { return admin.WithRoot(ctx, do) })
 }
