@@ -82,7 +82,7 @@ func (o DrillOptions) run(ctx context.Context, out io.Writer, timeout time.Durat
 		return nil, err
 	}
 	about := report.Target{Context: cluster.ContextName(), Namespace: o.Namespace}
-	r := drill.InCluster(ctx, drill.Options{Backup: o.Backup, Rehearsal: copies}, about,
+	r := drill.InCluster(ctx, drill.Options{Backup: o.Backup, Copy: copies}, about,
 		func(ctx context.Context) (*target.Target, error) { return target.Find(ctx, kube.Fast(config), find) })
 	err = publish.Outputs{Out: out}.Publish(ctx, publish.Result{Report: r, Save: func() error { return report.WriteUpgrade(o.Artifacts, r, "") }})
 	return r, errors.Join(drill.Err(r), err)

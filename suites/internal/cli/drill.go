@@ -61,7 +61,7 @@ func (d *drillCall) validate() (err error) {
 	if err := cmp.Or(d.checkStdin(d.opts.Backup), drill.CheckBackup(d.opts.Backup)); err != nil {
 		return err
 	}
-	copies := &d.opts.Rehearsal
+	copies := &d.opts.Copy
 	*copies, err = d.copyOptions()
 	if err == nil && d.options.KeysFile != "" {
 		copies.Keys, err = secretfile.ReadKeys("--keys-file", d.options.KeysFile)
@@ -108,7 +108,7 @@ func (d *drillCall) runFromManifests(ctx context.Context) error {
 		return err
 	case s.AutoUnseals():
 		return coded{drill.ErrNeedsCluster, exitUsage}
-	case len(d.opts.Rehearsal.Keys) == 0:
+	case len(d.opts.Copy.Keys) == 0:
 		return usageErrorf("--manifests requires --keys-file with the unseal keys of the backup")
 	}
 	d.Env.OmitChaosMesh(true)

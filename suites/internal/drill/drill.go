@@ -32,8 +32,9 @@ type Options struct {
 	Backup string
 	// Disposable means that the Vault is on the kind cluster, where a stack without backups supplies a new snapshot.
 	Disposable bool
-	// Rehearsal configures the copy. Its MaxAge defaults to backup.maxAge of the target file, and then to DefaultMaxAge.
-	Rehearsal vaultcopy.Options
+	// Copy configures the copy of Vault that restores the backup. Its MaxAge defaults to backup.maxAge of the target
+	// file, and then to DefaultMaxAge.
+	Copy vaultcopy.Options
 }
 
 // drill is a drill in progress.
@@ -41,7 +42,7 @@ type drill struct {
 	Options
 	started time.Time
 	about   report.Target
-	// limits are what the drill does not check, in addition to the rehearsal's.
+	// limits are what the drill does not check, in addition to the copy's.
 	limits []string
 	// notes name the objects that were passed over.
 	notes []string
@@ -56,13 +57,13 @@ func InCluster(ctx context.Context, opts Options, cluster report.Target, find fu
 		return d.report(ctx, nil, fmt.Errorf("%w: %w", vaultcopy.ErrCluster, err))
 	}
 	d.describe(ctx, t)
-	d.Rehearsal.MaxAge = cmp.Or(d.Rehearsal.MaxAge, t.Backup().MaxAge.Or(DefaultMaxAge))
-	d.Rehearsal.Archive, err = d.fetch(ctx, t)
+	d.Copy.MaxAge = cmp.Or(d.Copy.MaxAge, t.Backup().MaxAge.Or(DefaultMaxAge))
+	d.Copy.Archive, err = d.fetch(ctx, t)
 	if err != nil {
 		return d.report(ctx, nil, err)
 	}
-	defer d.Rehearsal.Archive.Close()
-	result, err := vaultcopy.Run(ctx, t, d.Rehearsal)
+	defer d.Copy.Archive.Close()
+	result, err := vaultcopy.Run(ctx, t, d.Copy)
 	return d.report(ctx, result, err)
 }
 
@@ -70,7 +71,7 @@ func InCluster(ctx context.Context, opts Options, cluster report.Target, find fu
 // is not called if the backup and the keys decide the answer.
 func FromManifests(ctx context.Context, opts Options, about report.Target, deploy func(use func(*target.Target)) error) *report.Report {
 	d := &drill{Options: opts, started: time.Now(), about: about}
-	d.Rehearsal.MaxAge, d.Rehearsal.InSandbox = cmp.Or(d.Rehearsal.MaxAge, DefaultMaxAge), true
+	d.Copy.MaxAge, d.Copy.InSandbox = cmp.Or(d.Copy.MaxAge, DefaultMaxAge), true
 	archive, err := d.fetch(ctx, nil)
 	if err != nil {
 		return d.report(ctx, nil, err)
@@ -79,21 +80,21 @@ func FromManifests(ctx context.Context, opts Options, about report.Target, deplo
 	if archive.AutoUnseals() {
 		return d.report(ctx, nil, ErrNeedsCluster)
 	}
-	d.Rehearsal.Archive = archive
-	result := vaultcopy.Precheck(ctx, d.Rehearsal)
+	d.Copy.Archive = archive
+	result := vaultcopy.Precheck(ctx, d.Copy)
 	if result != nil {
 		return d.report(ctx, result, nil)
 	}
 	d.limits = append(d.limits, "what differs on kind, such as your nodes, volumes and unsealer, and the time to create a cluster")
 	deployErr := deploy(func(t *target.Target) {
 		d.describe(ctx, t)
-		result, err = vaultcopy.Run(ctx, t, d.Rehearsal)
+		result, err = vaultcopy.Run(ctx, t, d.Copy)
 	})
 	return d.report(ctx, result, cmp.Or(err, deployErr))
 }
 
 func (d *drill) describe(ctx context.Context, t *target.Target) {
-	about, _ := vaultversion.About(ctx, t) // the rehearsal reports why Vault does not respond
+	about, _ := vaultversion.About(ctx, t) // vaultcopy.Run reports why Vault does not respond
 	about.Context = d.about.Context
 	d.about = about
 }
@@ -113,14 +114,14 @@ func (d *drill) report(ctx context.Context, result *vaultcopy.Result, err error)
 	if result == nil && ctx.Err() != nil {
 		r.Interrupted = context.Cause(ctx).Error()
 	}
-	for _, a := range d.Rehearsal.Accepted {
+	for _, a := range d.Copy.Accepted {
 		if a.Check == report.BackupAgeID { // a failed restore cannot be accepted
 			r.Accepted = append(r.Accepted, a)
 		}
 	}
 	r.Remarks = append(d.notes, r.Remarks...)
 	r.RunID, r.Profile, r.Target = vaultcopy.DrillID+"-"+d.started.UTC().Format("20060102t150405"), Profile, d.about
-	r.Started, r.Ended, r.Drill.FromManifests = d.started, time.Now(), d.Rehearsal.InSandbox
+	r.Started, r.Ended, r.Drill.FromManifests = d.started, time.Now(), d.Copy.InSandbox
 	report.Judge(r, nil)
 	return r
 }

@@ -24,9 +24,9 @@ var must = testutil.Must
 
 // withoutCluster runs a drill that must end before it needs a cluster.
 func withoutCluster(ctx context.Context, t *testing.T, backup string, keys ...[]byte) *report.Report {
-	opts := Options{Backup: backup, Rehearsal: vaultcopy.Options{Timeout: time.Minute, Keys: keys}}
+	opts := Options{Backup: backup, Copy: vaultcopy.Options{Timeout: time.Minute, Keys: keys}}
 	if backup == soundFile {
-		opts.Rehearsal.MaxAge = math.MaxInt64 // it ages
+		opts.Copy.MaxAge = math.MaxInt64 // it ages
 	}
 	return FromManifests(ctx, opts, report.Target{Context: "kind-test", Namespace: "team"}, func(func(*target.Target)) error {
 		t.Error("the manifests were deployed")

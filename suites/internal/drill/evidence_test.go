@@ -56,7 +56,7 @@ func TestAnOldBackupCanBeAcceptedButNotAFailedRestore(t *testing.T) {
 	} {
 		d := &drill{started: time.Now()}
 		for _, id := range c.accepted {
-			d.Rehearsal.Accepted = append(d.Rehearsal.Accepted, report.Acceptance{Check: id, Until: "2999-01-01"})
+			d.Copy.Accepted = append(d.Copy.Accepted, report.Acceptance{Check: id, Until: "2999-01-01"})
 		}
 		r := d.report(t.Context(), &vaultcopy.Result{
 			From: "1.21.4", Drill: true, Back: vaultcopy.Trial{Version: "1.21.4", Open: 12, Whole: 30, Refused: c.refused},

@@ -34,7 +34,7 @@ func CheckBackup(backup string) error {
 
 // fetch reads the backup to its end. t may be nil if the backup is specified.
 func (d *drill) fetch(ctx context.Context, t *target.Target) (*vaultcopy.Archive, error) {
-	ctx, cancel := context.WithTimeout(ctx, d.Rehearsal.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Copy.Timeout)
 	defer cancel()
 	slog.Info("reading and verifying the backup")
 	switch {
