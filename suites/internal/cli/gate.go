@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -173,6 +174,10 @@ func gateError(r *report.Report) error {
 	case report.Certified:
 		return nil
 	case report.NotCertified:
+		failedRollout := func(c report.Check) bool { return c.ID == rollout.RehearseID && c.Status == report.Failed }
+		if slices.ContainsFunc(r.Checks, failedRollout) {
+			return errors.New("do not deploy this change yet: fix the findings")
+		}
 		return errors.New("do not deploy this change yet: fix the findings, or accept them with --write-accepted and --accepted")
 	case report.Infrastructure:
 		return errors.New(r.Broken)

@@ -10,6 +10,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
 
 const deployedManifests = "../lint/testdata/vault.yaml"
@@ -130,4 +132,23 @@ func TestGateHasTheFlagsOfTheRemovedCommands(t *testing.T) {
 			t.Errorf("the gate lacks --%s", name)
 		}
 	}
+}
+
+func TestAFailedRolloutIsNotOfferedForAcceptance(t *testing.T) {
+	isolate(t)
+	g, rolled := NewWithT(t), rollout.NewRehearsal()
+	rolled.Object(report.No, "vault-1 does not start")
+	r := rolled.Report(report.Target{})
+	r.Checks = append(r.Checks, report.UpgradeCheck(upgrade.ImmutableID, "no immutable field changes", "one changes", ""))
+	report.Judge(r, nil)
+	g.Expect(gateError(r)).To(MatchError(HaveSuffix("fix the findings")))
+
+	c, path := newCall(io.Discard, io.Discard), filepath.Join(t.TempDir(), "accepted.yaml")
+	c.options.Out, c.options.WriteAccepted = io.Discard, path
+	g.Expect(c.publish(t.Context(), r, nil)).To(Succeed())
+	g.Expect(upgrade.LoadOwnAccepted(path)).To(ConsistOf(HaveField("Check", upgrade.ImmutableID)))
+	g.Expect(r.Outcomes().Denied).To(ContainElement(rollout.RehearseID), "the report keeps the failure")
+
+	r.Checks[0].Status = report.Inconclusive
+	g.Expect(gateError(r)).To(MatchError(ContainSubstring("--write-accepted")), "a rehearsal that has no result")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 	"github.com/vaultproof/vaultproof/suites/internal/run/publish"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
 
 // reporting is action for a command that ends with a report. If the command fails earlier, the JUnit file, the metrics and
@@ -62,7 +63,9 @@ func (c *Call) publish(ctx context.Context, r *report.Report, save func() error)
 	if c.JSON {
 		outputs.JSON = c.Out
 	}
-	return outputs.Publish(ctx, publish.Result{Report: r, Dir: filepath.Join(c.Artifacts, r.RunID), Save: save})
+	return outputs.Publish(ctx, publish.Result{
+		Report: r, Dir: filepath.Join(c.Artifacts, r.RunID), Save: save, Unacceptable: rollout.RehearseID,
+	})
 }
 
 // withVerdictCode gives the last line of a report, and any failure to write that report, their exit code.

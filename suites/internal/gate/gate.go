@@ -124,7 +124,7 @@ func run(ctx context.Context, opts Options, s steps) Result {
 	}
 	step := "gate"
 	if g.Rollout != nil { // its evidence must not count as that of a gate or a check, which test the user's Vault
-		step = "rehearse"
+		step = rollout.RehearseStep
 	}
 	r.Ended = time.Now()
 	upgrade.Conclude(r, step)
@@ -151,7 +151,7 @@ func (g *gate) notChecked(format string, args ...any) {
 // The checks that stand for a step without a result.
 var (
 	checkStep     = report.UpgradeCheck("upgrade-check", "the check produces a result", "", "")
-	rehearsalStep = report.UpgradeCheck("upgrade-rehearse", "the rehearsal produces a result", "", "")
+	rehearsalStep = report.UpgradeCheck(rollout.RehearseID, "the rehearsal produces a result", "", "")
 )
 
 // noResult records why a step has no result. A failure of the cluster does not replace the answer NO.

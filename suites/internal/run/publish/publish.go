@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
@@ -44,6 +45,15 @@ type Result struct {
 	Earlier []*report.Report
 	// EvidenceProfile, if set, replaces the name of the profile in the evidence.
 	EvidenceProfile string
+	// Unacceptable is the ID of a check that --accepted refuses, and that --write-accepted therefore omits.
+	Unacceptable string
+}
+
+// acceptable returns the report without the check that cannot be accepted.
+func (result Result) acceptable() *report.Report {
+	r := *result.Report
+	r.Checks = slices.DeleteFunc(slices.Clone(r.Checks), func(c report.Check) bool { return c.ID == result.Unacceptable })
+	return &r
 }
 
 // Publish writes the report's directory, the JUnit file and the evidence, prints the result, records the findings to
@@ -59,7 +69,8 @@ func (o Outputs) Publish(ctx context.Context, result Result) error {
 	if revoked {
 		_ = o.save(result) // the files must show the revoked verdict; the cause is already known
 	}
-	err := errors.Join(result.Unsaved, unsaved, unattested, o.printSummary(r), o.printJSON(result.Dir), o.RecordFindings(r))
+	err := errors.Join(result.Unsaved, unsaved, unattested, o.printSummary(r), o.printJSON(result.Dir),
+		o.RecordFindings(result.acceptable()))
 
 	page := ""
 	if result.Dir != "" {

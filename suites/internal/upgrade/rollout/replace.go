@@ -18,7 +18,13 @@ import (
 )
 
 const (
-	rehearseStep = "rehearse"
+	// RehearseStep names a rollout on kind in its report and its evidence.
+	RehearseStep = "rehearse"
+	// RehearseID is the check of such a rollout. Its failure cannot be accepted.
+	RehearseID = "upgrade-" + RehearseStep
+)
+
+const (
 	// replaceTimeout is how long a replaced pod may take to recover.
 	replaceTimeout = 3 * time.Minute
 	// crashLimit allows for a container that exits until a Service or a DNS name is ready.
@@ -35,7 +41,7 @@ var (
 
 // NewRehearsal returns the result of a rehearsal that has found no objection yet.
 func NewRehearsal() *Result {
-	return &Result{step: rehearseStep, started: time.Now(), From: "the old manifests", To: "the new manifests", Answer: report.Go}
+	return &Result{step: RehearseStep, started: time.Now(), From: "the old manifests", To: "the new manifests", Answer: report.Go}
 }
 
 // Replace calls apply under load and then replaces every pod, the active one last. It is for a Vault in a sandbox, so it
