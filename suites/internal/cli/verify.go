@@ -26,7 +26,7 @@ With --from or --to, the default profile is "upgrade gate". A run that tested le
 - With --run-checks, or with a required check that was skipped, its evidence is FAILED.
 - With fewer than two of its built-in profile's faults, or without those that require Chaos Mesh, it is refused.
 - A custom profile that replaces a built-in one and omits one of its checks has the name "custom NAME".
-- 'gate --check-only' with a new version has the profile "upgrade check".
+- 'gate --check-only' has the profile "upgrade check". It counts as "upgrade gate" only if the version stays the same.
 - A drill has the profile "restore drill", and never counts as an upgrade.`,
 		Example: `  # Require a certify run from the last 24 hours
   vaultproof verify evidence.json --key public.pem --profile certify --max-age 24h`,

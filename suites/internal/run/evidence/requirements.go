@@ -51,8 +51,11 @@ func (d Demand) Check() error {
 // upgradePattern matches the About field of upgrade evidence.
 var upgradePattern = regexp.MustCompile(`^(upgrade [a-z]+) from (.+) to (.+)$`)
 
-// The profiles of two upgrade steps, and the check that only a rehearsal of the new version has.
-const gateProfile, checkProfile, rehearsalCheck = "upgrade gate", "upgrade check", "rehearse-new"
+const (
+	gateProfile, checkProfile = "upgrade gate", "upgrade check"
+	// configurationCheck passes only if the gate has checked the running Vault.
+	configurationCheck = "configuration"
+)
 
 // Profile returns the profile that ran. from and to are empty unless it was an upgrade.
 func (c *Claim) Profile() (profile, from, to string) {
@@ -72,8 +75,10 @@ func (c *Claim) tested(check string) bool {
 func (c *Claim) Meets(d Demand, now time.Time) error {
 	profile, from, to := c.Profile()
 	age := now.Sub(c.Run.Ended)
-	onlyChecked := profile == gateProfile && from != to && !c.tested(rehearsalCheck)
-	if onlyChecked {
+	unrehearsed := profile == gateProfile && !c.tested(report.RehearseNewID)
+	onlyChecked := unrehearsed && from != to
+	// A gate that keeps the version needs no rehearsal, so it also counts as a check if it ran one.
+	if onlyChecked || unrehearsed && d.Profile == checkProfile && slices.Contains(c.Passed, configurationCheck) {
 		profile = checkProfile
 	}
 	injected := slices.DeleteFunc(slices.Clone(d.Faults), func(id string) bool { return !c.tested(id) })

@@ -19,6 +19,8 @@ func TestMeets(t *testing.T) {
 	failed.Result, timeless.Run.Ended = Failed, time.Time{}
 	checked, gated := claim("upgrade gate from 1.21.1 to 2.0.4"), claim("upgrade gate from 1.21.1 to 2.0.4")
 	gated.Warned = []string{"rehearse-new"}
+	linted, sameVersion := claim("upgrade gate from 2.0.4 to 2.0.4"), claim("upgrade gate from 2.0.4 to 2.0.4")
+	sameVersion.Passed = []string{"configuration"}
 	faultless, disrupted := claim("quick"), claim("quick")
 	faultless.Run.Scope, faultless.Passed = "1 of 4 promises verified", []string{"ACT-01"}
 	disrupted.Run.Scope, disrupted.Passed = "4 of 4 promises verified", []string{"ACT-01", "RES-02", "RES-03"}
@@ -39,7 +41,10 @@ func TestMeets(t *testing.T) {
 		"without Chaos Mesh":   {&noChaosMesh, quick, "left out RES-05 (no Chaos Mesh)"},
 		"no fault":             {faultless, quick, "injected none of the faults of profile quick"},
 		"a gate":               {gated, Demand{Profile: "upgrade gate"}, ""},
-		"a gate of manifests":  {claim("upgrade gate from 2.0.4 to 2.0.4"), Demand{Profile: "upgrade gate"}, ""},
+		"a gate of manifests":  {linted, Demand{Profile: "upgrade gate"}, ""},
+		"manifests as a check": {linted, Demand{Profile: "upgrade check"}, "but upgrade check is required"},
+		"one version, a check": {sameVersion, Demand{Profile: "upgrade check"}, ""},
+		"one version, a gate":  {sameVersion, Demand{Profile: "upgrade gate"}, ""},
 		"no rehearsal":         {checked, Demand{Profile: "upgrade gate"}, "did not rehearse the upgrade"},
 		"a gate as a check":    {checked, Demand{Profile: "upgrade check"}, ""},
 		"all of a run":         {certified, Demand{Profile: "certify", Digest: someDigest, MaxAge: 24 * time.Hour}, ""},
