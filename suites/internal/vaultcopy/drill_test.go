@@ -158,6 +158,15 @@ func TestADrillShowsOneCountOfEachKind(t *testing.T) {
 	g.Expect(printed.String()).NotTo(MatchRegexp(`8 tokens|unusual paths|cluster-wide|etwork isolation|NetworkPolicy|leader change`))
 }
 
+func TestADrillRecordsUnverifiedIsolation(t *testing.T) {
+	g, r := NewWithT(t), newResult("1.21.4", Options{Archive: &Archive{name: "a.snap"}})
+	r.noteUnprobed(map[string]string{"the Kubernetes API server": "the probe proves nothing"})
+	stored := r.Report()
+	g.Expect(stored.Drill).NotTo(BeNil())
+	g.Expect(stored.Upgrade.NotChecked).To(ContainElement("isolation from the Kubernetes API server: the probe proves nothing"))
+	g.Expect(stored.Answer()).To(Equal(report.Go))
+}
+
 func TestADrillWithoutARootTokenIsInconclusive(t *testing.T) {
 	for accepted, want := range map[string]report.Answer{DrillID: report.CannotTell, report.RehearseKeysID: report.Go} {
 		r := newResult("1.21.4", Options{Archive: &Archive{}, Accepted: []report.Acceptance{{Check: accepted, Until: "2999-01-01"}}})

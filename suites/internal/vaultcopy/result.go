@@ -2,7 +2,9 @@ package vaultcopy
 
 import (
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -124,6 +126,14 @@ func (r *Result) noteAutoUnseal(k *keyService) {
 	r.KeyService, r.ProxiedHosts = net.JoinHostPort(k.host, strconv.Itoa(int(k.port))), k.proxied
 	if !r.Drill {
 		r.Unread = append(r.Unread, Unread{Part: "standbys and the outage of a leader change", Why: "an auto-unsealed copy has only one pod"})
+	}
+}
+
+// noteUnprobed records the addresses from which the isolation was not verified, each with the reason. A drill needs
+// this record too, because its copy also has live leases.
+func (r *Result) noteUnprobed(reasons map[string]string) {
+	for _, address := range slices.Sorted(maps.Keys(reasons)) {
+		r.Unread = append(r.Unread, Unread{Part: "isolation from " + address, Why: reasons[address]})
 	}
 }
 

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -172,13 +170,7 @@ func Run(ctx context.Context, t *target.Target, opts Options) (result *Result, e
 		return nil, err
 	}
 	r.result.To = r.result.New.Version
-	for _, address := range slices.Sorted(maps.Keys(p.unprobed)) {
-		if r.result.Drill { // it says nothing about the backup
-			slog.Warn("the isolation of the copy from an address was not verified", "address", address, "why", p.unprobed[address])
-			continue
-		}
-		r.result.Unread = append(r.result.Unread, Unread{Part: "isolation from " + address, Why: p.unprobed[address]})
-	}
+	r.result.noteUnprobed(p.unprobed)
 	if !r.result.Drill {
 		r.tryUserTest(ctx, image) // last, because it may use up the timeout
 	}
