@@ -40,7 +40,9 @@ func healthy() *cluster {
 	return &cluster{
 		checked: &upgrade.Result{From: "1.21.4", To: "2.0.4", Image: "hashicorp/vault:2.0.4", TestPod: &upgrade.TestPodResult{Version: "2.0.4"}},
 		rehearsed: &vaultcopy.Result{
-			From: "1.21.4", To: "2.0.4", Outage: 2.7, New: vaultcopy.Trial{Open: 12, Whole: 30}, Back: vaultcopy.Trial{Open: 11.5, Whole: 30},
+			From: "1.21.4", To: "2.0.4", Outage: 2.7,
+			New:  vaultcopy.Trial{Image: "hashicorp/vault:2.0.4", Open: 12, Whole: 30},
+			Back: vaultcopy.Trial{Image: "hashicorp/vault:1.21.4", Open: 11.5, Whole: 30},
 		},
 	}
 }
@@ -69,9 +71,9 @@ func (c *cluster) gate(ctx context.Context, opts Options) Result {
 			}
 			return c.rehearsed, c.rehearseErr
 		},
-		runbook: func(context.Context, *target.Target, string, string) (runbook.Vault, error) {
+		runbook: func(_ context.Context, _ *target.Target, image, _ string) (runbook.Vault, error) {
 			vault := runbook.Vault{
-				Namespace: "vault", StatefulSet: "vault", Container: "vault", Program: "vault", Image: "hashicorp/vault:1.21.4", Replicas: 3,
+				Namespace: "vault", StatefulSet: "vault", Container: "vault", Program: "vault", Image: image, Replicas: 3,
 				Selector: "component=server", Storage: "raft", Claims: []string{"data-vault-0"}, Snapshot: "before-upgrade.snap",
 			}
 			return vault, c.runbookErr
@@ -258,6 +260,21 @@ func TestAMissingPermissionIsInEveryReport(t *testing.T) {
 		g.Expect(os.ReadFile(filepath.Join(dir, name))).To(ContainSubstring(missing), name)
 	}
 	g.Expect(filepath.Join(dir, report.RollbackFile)).NotTo(BeAnExistingFile())
+}
+
+func TestTheRollbackScriptRestoresTheCurrentImage(t *testing.T) {
+	g, script := NewWithT(t), healthy().gate(t.Context(), Options{}).rollback.String()
+	g.Expect(script).To(MatchRegexp(`set image statefulset/vault vault='?hashicorp/vault:1\.21\.4\b`))
+	g.Expect(script).NotTo(ContainSubstring("vault:2.0.4"))
+}
+
+// The evidence of a gate counts as that of a check because of this ID.
+func TestOnlyAGateWithACheckPassesTheConfiguration(t *testing.T) {
+	g, manifests := NewWithT(t), chart(t, "2.0.4")
+	checked := healthy().gate(t.Context(), Options{CheckOnly: true})
+	g.Expect(checked.Report.Outcomes().Passed).To(ContainElement("configuration"))
+	linted := healthy().gate(t.Context(), Options{Manifests: compared(t, manifests, manifests)})
+	g.Expect(linted.Report.Outcomes().Passed).NotTo(ContainElement("configuration"))
 }
 
 func TestAnInterruptedGateCannotTell(t *testing.T) {
