@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
 
-// Conclude names the report of a step (gate, check, rehearse, run or watch), and gives it a verdict.
+// Conclude names the report of a step (gate, rehearse, run or watch), and gives it a verdict.
 func Conclude(r *report.Report, step string) {
 	r.RunID = "upgrade-" + step + "-" + r.Started.UTC().Format("20060102t150405")
 	// Evidence identifies the step and the versions by the profile.
@@ -35,7 +35,7 @@ func (r *Result) Report() *report.Report {
 		all.Target.Images[r.Image] = r.Image
 	}
 	r.AddTo(all)
-	Conclude(all, "check")
+	report.Judge(all, nil)
 	return all
 }
 
