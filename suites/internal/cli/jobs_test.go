@@ -17,7 +17,7 @@ func TestHelpOfAJobHasTheFlagsOfItsPage(t *testing.T) {
 		auditName:    {"docs/audit.md", "--chart --profile"},
 		failoverName: {"FAILOVER.md", ""},
 		gateName:     {"UPGRADE.md", ""},
-		drillName:    {"docs/drill.md", "--from-snapshot --unseal"},
+		drillName:    {"docs/drill.md", "--break-glass --from-snapshot --unseal"},
 	} {
 		g := NewWithT(t)
 		help, _, err := execute(t, job, "--help")
