@@ -10,12 +10,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"sync"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 )
 
-// piped has the content of each pipe that was read, because a command validates its files before it uses them.
+// piped has the content of each pipe that was read, by absolute path, because a command validates its files before it
+// uses them.
 var piped sync.Map
 
 // IsPipe reports whether a file can be read only once, so that another process cannot use its path.
@@ -26,12 +28,16 @@ func IsPipe(path string) bool {
 
 // Read returns the content of a file. Its errors do not repeat the path, which may be the secret itself.
 func Read(path string) ([]byte, error) {
-	if content, wasRead := piped.Load(path); wasRead {
+	absolute, err := filepath.Abs(path)
+	if err != nil {
+		return nil, err
+	}
+	if content, wasRead := piped.Load(absolute); wasRead {
 		return bytes.Clone(content.([]byte)), nil
 	}
 	content, err := bounded.ReadFile(path, bounded.LargestText)
 	if err == nil && IsPipe(path) {
-		piped.Store(path, bytes.Clone(content))
+		piped.Store(absolute, bytes.Clone(content))
 	}
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
