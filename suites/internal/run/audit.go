@@ -54,15 +54,6 @@ func (pl *planner) isAudit() (bool, error) {
 	return true, nil
 }
 
-// inspectForAudit inspects a Vault that is only read. The run takes no lock, reverts no earlier faults and records no
-// metrics, because that requires a token of its own.
-func (in *inspector) inspectForAudit(ctx context.Context) error {
-	if in.vault.target.HasAdminToken() {
-		in.results.secrets.read(ctx, in.vault.target)
-	}
-	return in.inspectWithoutLock(ctx)
-}
-
 // An audit reports what lint would report for the same objects: it runs the static part of every check on them.
 
 // auditRemainingChecks runs the static parts of the checks that an audit cannot run, because they create or restart pods.

@@ -68,6 +68,10 @@ func (in *inspector) find(ctx context.Context, readOnly bool) error {
 	}
 	in.vault.about.Cluster, in.vault.about.Namespace = in.vault.target.ClusterName, in.vault.target.Namespace
 	if in.plan.audit {
+		// An audit that lacks a permission still collects the logs, so this comes first.
+		if in.vault.target.HasAdminToken() || in.vault.target.FileKeys() > 0 {
+			in.results.secrets.read(ctx, in.vault.target)
+		}
 		return in.vault.target.MustAllow(ctx, in.vault.target.ReadPermissions())
 	}
 	needed := slices.Concat(in.vault.target.ReadPermissions(), in.vault.target.ChangePermissions())

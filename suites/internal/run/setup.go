@@ -65,9 +65,10 @@ func (rn *runner) setUp(ctx context.Context) error {
 	return rn.changes.arrangeUnsealing(ctx)
 }
 
-// setUpAudit is the rest of the setup of a run that only reads.
+// setUpAudit is the rest of the setup of a run that only reads. It takes no lock, reverts no earlier faults and records
+// no metrics, because that requires a token of its own.
 func (rn *runner) setUpAudit(ctx context.Context) error {
-	err := rn.inspector.inspectForAudit(ctx)
+	err := rn.inspector.inspectWithoutLock(ctx)
 	if err == nil {
 		rn.checker.readSize(ctx)
 	}
