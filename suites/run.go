@@ -65,18 +65,16 @@ func Run(t *testing.T) {
 		}
 	}
 	gotest.StartFailed = true
-	if err != nil {
-		t.Fatal(err)
-	}
 	var clients run.Clients
-	if !opts.List && !config.DryRun {
+	if err == nil && !opts.List && !config.DryRun {
 		clients, err = switches.Connect(t.Context(), opts)
-		if err != nil {
-			t.Fatal(err)
-		}
 		if warning := deadlineWarning(t.Deadline()); warning != "" {
 			slog.Warn(warning)
 		}
+	}
+	if err != nil {
+		run.PublishFailedStart(t.Context(), opts, err)
+		t.Fatal(err)
 	}
 	gotest.StartFailed = false
 	run.Test(t, opts, clients)
@@ -114,6 +112,7 @@ func Specs(options func() conformance.Options) bool {
 		defer cancel()
 		clients, err := switches.Connect(ctx, opts)
 		if err != nil {
+			run.PublishFailedStart(ctx, opts, err)
 			ginkgo.Fail(bounded.Printable(err.Error()))
 		}
 		return opts, clients

@@ -76,6 +76,7 @@ func RunSuites(t *testing.T) {
 	gotest.StartFailed = true
 	switch {
 	case err != nil:
+		run.PublishFailedStart(t.Context(), opts, err)
 		t.Fatal(err)
 	case config.DryRun || opts.List:
 		suites.Run(t)

@@ -56,6 +56,8 @@ type Call struct {
 	reportOut io.Writer
 	// signer signs the evidence of a gate, a drill or an upgrade. It is nil if that is unsigned.
 	signer dsse.Signer
+	// sandboxNamespace is set once the manifests have been read.
+	sandboxNamespace string
 	// published means that the outputs have received the command's report.
 	published bool
 

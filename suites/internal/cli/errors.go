@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,8 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
-	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/errortext"
 )
 
 // printError prints the error that ends the program. Further lines are marked, so that a line break in quoted text
@@ -40,32 +36,12 @@ func withText(err error, text string) error {
 	return coded{errors.New(text), ExitCode(err)}
 }
 
-// withoutSecrets redacts an error, because a token or an unseal key may have been passed in place of any argument. Only
-// the keys among the arguments are redacted: a digest or a path from another source can have the same form.
+// withoutSecrets is [errortext.WithoutSecrets] for an error that keeps its exit code.
 func withoutSecrets(err error, args []string) error {
 	if err == nil {
 		return nil
 	}
-	text := vaulthcl.RedactLog(string(report.Redact([]byte(err.Error()))))
-	for _, arg := range args {
-		for _, word := range argumentWord.FindAllString(arg, -1) {
-			if bounded.Redact(word) == "[redacted]" && !isPath(word) {
-				text = regexp.MustCompile(`(?i)`+regexp.QuoteMeta(strings.TrimSuffix(word, "="))+`=?`).ReplaceAllString(text, "[redacted]")
-			}
-		}
-	}
-	return withText(err, text)
-}
-
-// argumentWord matches the parts of an argument that may be a key, as in --flag=KEY or KEY,KEY. It includes a prefix
-// such as sha256:, which shows that the rest is not a key.
-var argumentWord = regexp.MustCompile(`[\w+/][\w+/.:-]*=?`)
-
-// isPath reports whether a word names a file in an existing directory. The base64 alphabet includes the slash.
-func isPath(word string) bool {
-	dir := filepath.Dir(word)
-	_, err := os.Stat(dir)
-	return err == nil && dir != "." && dir != "/"
+	return withText(err, errortext.WithoutSecrets(err, args))
 }
 
 // withClusterCode gives every command the same exit code for an API server that cannot be used. A result about Vault,

@@ -144,7 +144,7 @@ func TestAFailedRolloutIsNotOfferedForAcceptance(t *testing.T) {
 	g.Expect(gateError(r)).To(MatchError(HaveSuffix("fix the findings")))
 
 	c, path := newCall(io.Discard, io.Discard), filepath.Join(t.TempDir(), "accepted.yaml")
-	c.options.Out, c.options.WriteAccepted = io.Discard, path
+	c.cmd, c.options.Out, c.options.WriteAccepted = c.gateCommand(), io.Discard, path
 	g.Expect(c.publish(t.Context(), r, nil)).To(Succeed())
 	g.Expect(upgrade.LoadOwnAccepted(path)).To(ConsistOf(HaveField("Check", upgrade.ImmutableID)))
 	g.Expect(r.Outcomes().Denied).To(ContainElement(rollout.RehearseID), "the report keeps the failure")

@@ -70,7 +70,11 @@ func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, vaultVersion s
 		Cluster: c.Kind.Cluster, Namespace: c.options.Namespace, AllowPrivileged: c.Manifests.AllowPrivileged,
 		Images: c.Kind.Images, Registry: c.Registry, VaultVersion: vaultVersion, Unseal: c.options.Unseal,
 	})
-	return s, withSandboxCode(err)
+	if err != nil {
+		return nil, withSandboxCode(err)
+	}
+	c.sandboxNamespace = s.Namespace()
+	return s, nil
 }
 
 // inSandbox locks the kind cluster, calls do, which deploys the sandbox, and removes the sandbox unless it is to be kept.
@@ -106,12 +110,18 @@ func withSandboxCode(err error) error {
 	return withCode(err, exitInfrastructure)
 }
 
+// profile returns the profile that the flags select, or "" for the default.
+func (c *Call) profile() string {
+	if c.usesManifests() && !c.cmd.Flags().Changed("profile") {
+		return "any" // the default profile is for the hardened stack
+	}
+	return c.options.Profile
+}
+
 // certifyManifests runs the suites on a Vault that it deploys from --manifests.
 func (c *Call) certifyManifests(ctx context.Context) error {
 	opts := c.options
-	if !c.cmd.Flags().Changed("profile") {
-		opts.Profile = "any" // the default profile is for the hardened stack
-	}
+	opts.Profile = c.profile()
 	plan, err := c.planSandbox(opts)
 	if err != nil {
 		return coded{err, exitUsage}

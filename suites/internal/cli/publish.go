@@ -6,10 +6,11 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
@@ -17,48 +18,53 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
 
-// reporting is action for a command that ends with a report. If the command fails earlier, the JUnit file, the metrics and
-// the webhook get the reason, so that no earlier result passes for this one. empty identifies the job in that report.
-func (c *Call) reporting(empty report.Report, do func(context.Context) error) func(*cobra.Command, []string) error {
-	return c.action(func(ctx context.Context) error {
-		err := c.withClusterCode(do(ctx))
-		if err != nil && !c.published && !c.options.DryRun && !c.options.List && !errors.Is(err, run.ErrDeclined) {
-			c.publishNoResult(ctx, &empty, withoutSecrets(err, c.line))
+// reporting is action for a command that ends with a report. If the command fails earlier, its outputs get the reason.
+// job identifies the command in them.
+func (c *Call) reporting(job report.Report, do func(context.Context) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		err := c.action(do)(cmd, args)
+		if err != nil && !c.published {
+			job.Profile = cmp.Or(job.Profile, c.profile(), run.DefaultProfile)
+			c.nameVault(&job)
+			broken := ExitCode(err) == exitInfrastructure
+			publish.NoResult(cmd.Context(), c.options, publish.FailedStart{Job: job, Cause: err, Broken: broken, Args: c.line})
 		}
 		return err
-	})
-}
-
-func (c *Call) publishNoResult(ctx context.Context, r *report.Report, cause error) {
-	r.Profile, r.Started, r.Ended = cmp.Or(r.Profile, c.options.Profile, run.DefaultProfile), time.Now(), time.Now()
-	if ExitCode(cause) == exitInfrastructure {
-		r.Broken = cause.Error()
-	} else {
-		r.Gaps = []string{"The job could not start: " + cause.Error()}
-	}
-	c.nameVault(r)
-	report.Judge(r, nil)
-	outputs := publish.Outputs{OutputOptions: c.options.OutputOptions}
-	outputs.NoSummary, outputs.Evidence, outputs.WriteAccepted = true, "", ""
-	if err := outputs.Publish(ctx, publish.Result{Report: r}); err != nil {
-		slog.Warn("cannot record that the job has no result", "error", err.Error())
 	}
 }
 
 // nameVault completes the report of a job that did not find its Vault, so that its metrics replace those of the last run.
 func (c *Call) nameVault(r *report.Report) {
-	requested := report.Target{Namespace: c.options.Namespace}
-	if c.onUserCluster() {
-		requested = run.RequestedTarget(c.options)
-	}
+	requested := c.requestedVault()
 	r.Target.Cluster = cmp.Or(c.options.ClusterName, r.Target.Cluster, requested.Cluster)
 	r.Target.Namespace = cmp.Or(r.Target.Namespace, requested.Namespace)
+}
+
+func (c *Call) requestedVault() report.Target {
+	switch {
+	case c.onUserCluster():
+		return run.RequestedTarget(c.options)
+	case !c.usesManifests():
+		opts := c.options
+		opts.ClusterName = cmp.Or(opts.ClusterName, c.Kind.Cluster)
+		if opts.TargetFile == "" {
+			opts.Namespace = cmp.Or(opts.Namespace, stack.DefaultNamespace)
+		}
+		return run.RequestedTarget(opts)
+	case c.cmd.Name() == gateName && !c.Upgrade.Rollout: // it may only compare the manifests
+		return report.Target{Namespace: c.options.Namespace}
+	}
+	usual, _ := sandbox.NamespaceFor(cmp.Or(c.options.Namespace, stack.DefaultNamespace)) // the job reports the error
+	return report.Target{Cluster: c.Kind.Cluster, Namespace: cmp.Or(c.sandboxNamespace, usual)}
 }
 
 // publish delivers the report of a gate or a drill, whose directory save writes.
 func (c *Call) publish(ctx context.Context, r *report.Report, save func() error) error {
 	c.nameVault(r)
 	c.published = true
+	if err := publish.DropOlder(c.Artifacts, r.RunID, c.options.Keep); err != nil { // first, in case the volume is full
+		slog.Warn("cannot delete old runs", "reason", err.Error())
+	}
 	outputs := publish.Outputs{OutputOptions: c.options.OutputOptions, Signer: c.signer}
 	if c.JSON {
 		outputs.JSON = c.Out

@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,12 +14,18 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/fixtures/imitation"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/suites/internal/run/announce"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
 
 var sampleKey = base64.StdEncoding.EncodeToString([]byte(strings.Repeat("k", 33)))
@@ -80,7 +87,7 @@ var fourJobs = []struct{ name, args, latest, headline string }{
 // The server is no cluster. The tests of package publish cover the outputs that require a Vault: evidence and findings.
 func TestEveryJobHasTheSameFlagsAndOutputs(t *testing.T) {
 	const shared = "context kubeconfig namespace target token-file token-from-env keys-file accepted write-accepted " +
-		"output artifacts junit webhook metrics-file pushgateway evidence key cluster-name"
+		"output artifacts keep junit webhook metrics-file pushgateway evidence key cluster-name"
 	for _, job := range fourJobs {
 		line := job.name + job.args + " --context staging"
 		t.Run(job.name+"/help", func(t *testing.T) {
@@ -107,16 +114,20 @@ func TestEveryJobHasTheSameFlagsAndOutputs(t *testing.T) {
 			g.Expect(rec.expect(g, job.name, report.Infrastructure, "is not a Kubernetes API")).To(HavePrefix(job.headline))
 		})
 		for flags, cause := range map[string]string{
-			"--keys-file " + sampleKey:            "cannot read --keys-file",
-			"--token-file missing":                "cannot read --token-file",
-			"--accepted missing.yaml":             "missing.yaml",
-			"--write-accepted .":                  "already exists",
-			"--evidence e.json --key missing.pem": "cannot use key",
+			"--keys-file " + sampleKey: "cannot read --keys-file",
+			"--token-file missing":     "cannot read --token-file",
+			"--accepted missing.yaml":  "missing.yaml",
+			"--write-accepted .":       "already exists",
+			"--key missing.pem":        "cannot use key",
+			"--cluster other":          "names a kind cluster",
+			"--keep all":               "invalid --keep",
 		} {
 			t.Run(job.name+"/"+cause, func(t *testing.T) {
 				requests, _ := mockContext(t)
 				g, rec := NewWithT(t), newReceiver(t)
-				_, _, err := execute(t, strings.Fields(line+rec.flags+flags)...)
+				writeFile(t, ".", "e.json", "")
+				_, _, err := execute(t, strings.Fields(line+rec.flags+"--evidence e.json "+flags)...)
+				g.Expect("e.json").NotTo(BeAnExistingFile(), "it is that of an earlier run")
 				g.Expect(ExitCode(err)).To(Equal(exitUsage), "%v", err)
 				g.Expect(requests.Load()).To(BeZero())
 				g.Expect(rec.expect(g, job.name, report.VerdictInconclusive, cause)).NotTo(ContainSubstring(sampleKey))
@@ -163,4 +174,71 @@ func TestADryRunNotifiesNoReceiver(t *testing.T) {
 	g.Expect(ExitCode(err)).To(Equal(exitInfrastructure))
 	g.Expect(rec.messages).To(BeEmpty())
 	g.Expect(os.ReadDir(".")).To(BeEmpty())
+}
+
+func TestAFailedStartHasTheLabelsOfARealRun(t *testing.T) {
+	for line, want := range map[string]string{
+		"audit":                                       `cluster="vaultproof",namespace="vault",profile="audit"`,
+		"drill --cluster other":                       `cluster="other",namespace="vault",profile="drill"`,
+		"certify --manifests a.yaml":                  `cluster="vaultproof",namespace="vault-sandbox",profile="any"`,
+		"failover --manifests a.yaml -n keys":         `cluster="vaultproof",namespace="keys",profile="failover"`,
+		"audit --context staging --cluster-name prod": `cluster="prod",namespace="found",profile="audit"`,
+		"audit --context staging --cluster-name test": `cluster="test",namespace="",profile="audit"`,
+	} {
+		t.Run(line, func(t *testing.T) {
+			mockContext(t)
+			t.Chdir(t.TempDir())
+			last := &report.Report{RunID: "earlier", Target: report.Target{Cluster: "prod", Namespace: "found"}, Upgrade: &report.Upgrade{}}
+			report.Judge(last, nil)
+			testutil.Must(t, report.WriteUpgrade("artifacts", last, ""))
+			_, _, err := execute(t, strings.Fields(line+" --accepted missing.yaml --metrics-file result.prom")...)
+			testutil.WantError(t, line, err, "missing.yaml")
+			NewWithT(t).Expect(os.ReadFile("result.prom")).To(ContainSubstring("vaultproof_verdict{" + want))
+		})
+	}
+}
+
+func TestARefusedDestinationReceivesNothing(t *testing.T) {
+	mockContext(t)
+	g, rec := NewWithT(t), newReceiver(t)
+	flags := strings.NewReplacer("--pushgateway http://", "--pushgateway ", "result.prom", "result.txt").Replace(rec.flags)
+	_, _, err := execute(t, strings.Fields("audit --context staging"+flags)...)
+	g.Expect(ExitCode(err)).To(Equal(exitUsage))
+	g.Expect(rec.messages).To(HaveLen(1))
+	g.Expect(rec.groups).To(BeEmpty())
+	g.Expect("result.txt").NotTo(BeAnExistingFile())
+}
+
+func TestAnUpgradeWithoutEvidenceHasStillStarted(t *testing.T) {
+	t.Chdir(t.TempDir())
+	g, c, client := NewWithT(t), newCall(io.Discard, io.Discard), fake.NewClientset()
+	client.PrependReactor("*", "*", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, errors.New("the API server is down")
+	})
+	c.Artifacts, c.options.JUnit, c.options.Evidence = "artifacts", "junit.xml", "evidence.json"
+	err := c.recordRollout(t.Context(), &target.Target{Client: client, Selector: labels.Everything()}, &rollout.Result{})
+	g.Expect(err).To(MatchError(ContainSubstring("the API server is down")))
+	g.Expect(c.published).To(BeTrue(), "otherwise the command reports that it could not start")
+	g.Expect("junit.xml").To(BeAnExistingFile())
+	g.Expect("evidence.json").NotTo(BeAnExistingFile())
+}
+
+func TestKeepDeletesOnlyOlderReportsOfTheSameJob(t *testing.T) {
+	for line, job := range map[string]string{"drill": "restore-drill", "gate --to 2.0.4": "upgrade-gate"} {
+		t.Run(job, func(t *testing.T) {
+			mockContext(t)
+			t.Chdir(t.TempDir())
+			g, oldest := NewWithT(t), job+"-20200101t000000"
+			kept := []string{job + "-20200102t000000", job, job + "-mine", "upgrade-run-20200101t000000", "20200101t000000-abcd"}
+			for _, dir := range append(kept, oldest) {
+				writeFile(t, "artifacts", dir+"/notes.txt", "")
+			}
+			_, _, err := execute(t, strings.Fields(line+" --context staging --keep 2")...)
+			g.Expect(ExitCode(err)).To(Equal(exitInfrastructure), "%v", err)
+			g.Expect(filepath.Join("artifacts", oldest)).NotTo(BeAnExistingFile())
+			for _, dir := range kept {
+				g.Expect(filepath.Join("artifacts", dir)).To(BeADirectory())
+			}
+		})
+	}
 }

@@ -196,10 +196,11 @@ func (c *Call) recordRollout(ctx context.Context, t *target.Target, r *rollout.R
 	if err := r.WriteReport(c.Artifacts, evaluated); err != nil { // the output then has the rollback
 		slog.Warn("cannot write the report", "error", err.Error())
 	}
-	if aboutErr != nil && c.options.Evidence != "" {
-		return aboutErr
-	}
 	c.published = true
 	outputs := publish.Outputs{JUnit: c.options.JUnit, Evidence: c.options.Evidence, Signer: c.signer, NoSummary: true}
-	return outputs.Publish(ctx, publish.Result{Report: evaluated})
+	result := publish.Result{Report: evaluated}
+	if aboutErr != nil && outputs.Evidence != "" {
+		outputs.Evidence, result.Unsaved = "", aboutErr
+	}
+	return outputs.Publish(ctx, result)
 }

@@ -151,7 +151,7 @@ func table(o *conformance.Options, v *Values) []group {
 	}}, {"Output flags", []row{
 		{"output", format(&v.JSON), commands, 0, "`FORMAT` of standard output: text or json"},
 		{"artifacts", str(&o.Artifacts), all, 0, "`DIR` that stores the page and the other results of each run"},
-		{"keep", count(&o.Keep), checks, 0,
+		{"keep", count(&o.Keep), all, 0,
 			"number of runs to keep in the artifacts directory, including this one; older runs are deleted (default or 0: keep all)"},
 		{"junit", str(&o.JUnit), all, unshared, "write the results as JUnit XML to `FILE`"},
 		{"webhook", str(&o.Webhook), all, 0, "post the verdict, its causes and the path of the report as JSON to `URL`"},

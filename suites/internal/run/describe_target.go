@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -29,7 +30,21 @@ func requestedTarget(o conformance.Options, config *rest.Config) report.Target {
 	if file, err := target.LoadFile(o.TargetFile); err == nil {
 		about.Namespace = cmp.Or(about.Namespace, file.Namespace)
 	}
+	if about.Namespace == "" && cmp.Or(o.Pushgateway, o.MetricsFile) != "" {
+		about.Namespace = lastNamespace(o.Artifacts, about.Cluster)
+	}
 	return about
+}
+
+// lastNamespace returns the namespace in which the latest jobs found the Vault of a cluster, or "".
+func lastNamespace(artifacts, cluster string) string {
+	for _, link := range []string{"latest", report.LatestDrill, report.LatestUpgrade} {
+		r, err := report.Load(filepath.Join(artifacts, link))
+		if err == nil && r.Target.Cluster == cluster && r.Target.Namespace != "" {
+			return r.Target.Namespace
+		}
+	}
+	return ""
 }
 
 // describe collects the report's description of the target.

@@ -25,6 +25,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/cmdline"
+	"github.com/vaultproof/vaultproof/suites/internal/run/publish"
 )
 
 // reserve is the time kept for the cleanup and the report before the deadline of "go test -timeout", which kills the
@@ -60,6 +61,16 @@ func Test(t *testing.T, opts conformance.Options, clients Clients) {
 // SIGTERM or SIGHUP, or early enough to finish before the deadline of ctx.
 func Command(ctx context.Context, opts conformance.Options, clients Clients) (report.Verdict, error) {
 	return runProcess(ctx, ctx, opts, clients)
+}
+
+// PublishFailedStart tells the outputs of a test why its run could not start. A program calls [publish.NoResult] itself,
+// because it has its own exit codes and command line.
+func PublishFailedStart(ctx context.Context, opts conformance.Options, cause error) {
+	if withoutChecks() {
+		return
+	}
+	job := report.Report{Profile: profileOf(opts), Target: RequestedTarget(opts)}
+	publish.NoResult(ctx, opts, publish.FailedStart{Job: job, Cause: cause, Broken: true, Args: os.Args[1:]})
 }
 
 // limit provides a deadline. It is a test or a context.

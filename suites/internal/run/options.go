@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -41,6 +42,9 @@ type Sleeper interface {
 
 // RequestedTarget names the Vault that the options select, as the report of a run does that does not find it.
 func RequestedTarget(o conformance.Options) report.Target {
+	if o.ClusterName != "" || slices.ContainsFunc(clusterOf(o).Files(), secretfile.IsPipe) { // a pipe would block
+		return requestedTarget(o, nil)
+	}
 	config, _ := restConfig(o) // without it, only the options name the cluster
 	return requestedTarget(o, config)
 }

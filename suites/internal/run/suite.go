@@ -48,6 +48,11 @@ type suite struct {
 // open creates the runner, unless it prints the list or the plan instead, or the user declines.
 func (u *suite) open(ctx context.Context, opts conformance.Options) {
 	DisableTestCache()
+	defer func() {
+		if u.err != nil && !u.command {
+			PublishFailedStart(ctx, opts, u.err)
+		}
+	}()
 	if opts.List {
 		u.err = printList(opts)
 		return

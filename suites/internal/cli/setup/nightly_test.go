@@ -115,6 +115,7 @@ func TestTheDrillHasItsBackupAndKeys(t *testing.T) {
 	c := pod.Containers[0]
 	g.Expect(c.Command).To(ConsistOf(images.CommandPath))
 	g.Expect(c.Args).To(ContainElements(`s3://b/-trials=5: #"$$(WEBHOOK)`, "--namespace=a", "--keys-file=/keys", "--allow-seal-access"))
+	g.Expect(c.Args).To(ContainElement("--keep=14"))
 	g.Expect(c.VolumeMounts).To(ContainElement(corev1.VolumeMount{Name: "keys", MountPath: "/keys", ReadOnly: true}))
 	g.Expect(pod.Volumes[len(pod.Volumes)-1].Secret.SecretName).To(Equal("vaultproof-drill-a-keys"))
 	g.Expect(c.EnvFrom[len(c.EnvFrom)-1].SecretRef.Name).To(Equal("vaultproof-drill-a-bucket"))

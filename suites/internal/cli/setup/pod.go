@@ -60,11 +60,11 @@ func runAudit(c *corev1.Container) {
 	c.Env = append(slices.DeleteFunc(c.Env, func(v corev1.EnvVar) bool { return v.Name == role.Name }), role)
 }
 
-// runDrill runs vaultproof, because the compiled suites have no drill. It keeps all reports, which are small.
+// runDrill runs vaultproof, because the compiled suites have no drill.
 func runDrill(pod *corev1.PodSpec, opts Options) {
 	c := &pod.Containers[0]
 	args := []string{"drill", "--kubeconfig=/dev/null"} // an empty kubeconfig selects the pod's service account
-	for _, flag := range withoutFlags(c.Args, "-test.timeout", "-profile", "-trials", "-keep", "-yes") {
+	for _, flag := range withoutFlags(c.Args, "-test.timeout", "-profile", "-trials", "-yes") {
 		args = append(args, "-"+flag)
 	}
 	if opts.AllowSealAccess {

@@ -44,6 +44,20 @@ func (p Places) Check() error {
 	return cmp.Or(checkURL("--pushgateway", p.Pushgateway), checkURL("--webhook", p.Webhook))
 }
 
+// Valid returns the places without the destinations that Check refuses.
+func (p Places) Valid() Places {
+	if (Places{MetricsFile: p.MetricsFile}).Check() != nil {
+		p.MetricsFile = ""
+	}
+	if (Places{Pushgateway: p.Pushgateway}).Check() != nil {
+		p.Pushgateway = ""
+	}
+	if (Places{Webhook: p.Webhook}).Check() != nil {
+		p.Webhook = ""
+	}
+	return p
+}
+
 // checkURL does not print the address, which may be a secret.
 func checkURL(name, address string) error {
 	if address == "" {
