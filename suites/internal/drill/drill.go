@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/errortext"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultcopy"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
 )
@@ -120,7 +121,7 @@ func (d *drill) report(ctx context.Context, result *vaultcopy.Result, err error)
 		}
 	}
 	r.Remarks = append(d.notes, r.Remarks...)
-	r.RunID, r.Profile, r.Target = vaultcopy.DrillID+"-"+d.started.UTC().Format("20060102t150405"), Profile, d.about
+	r.RunID, r.Profile, r.Target = vaultcopy.DrillID+"-"+experiment.NewID(d.started), Profile, d.about
 	r.Started, r.Ended, r.Drill.FromManifests = d.started, time.Now(), d.Copy.InSandbox
 	report.Judge(r, nil)
 	return r

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/experiment"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/maintenance"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultversion"
@@ -16,7 +17,7 @@ import (
 
 // Conclude names the report of a step (gate, rehearse, run or watch), and gives it a verdict.
 func Conclude(r *report.Report, step string) {
-	r.RunID = "upgrade-" + step + "-" + r.Started.UTC().Format("20060102t150405")
+	r.RunID = "upgrade-" + step + "-" + experiment.NewID(r.Started)
 	// Evidence identifies the step and the versions by the profile.
 	r.Profile = fmt.Sprintf("upgrade %s from %s to %s", step, cmp.Or(r.Upgrade.From, "unknown"), cmp.Or(r.Upgrade.To, "unknown"))
 	report.Judge(r, nil)

@@ -27,7 +27,7 @@ var (
 	// runStart matches the time in the ID of a run.
 	runStart = regexp.MustCompile(`\d{8}t\d{6}`)
 	// runFile matches the path of a file in the directory of a drill or another run, and captures the run's ID.
-	runFile = regexp.MustCompile(`^(restore-drill-\d{8}t\d{6}|\d{8}t\d{6}-[0-9a-f]+)/`)
+	runFile = regexp.MustCompile(`^(restore-drill-\d{8}t\d{6}|(?:restore-drill-)?\d{8}t\d{6}-[0-9a-f]+)/`)
 )
 
 // extract writes the files of runs in a tar stream to dir, and returns the IDs of the runs in order. It ignores other

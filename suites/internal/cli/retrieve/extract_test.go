@@ -106,3 +106,9 @@ func TestBrokenConnectionKeepsTheEarlierCopy(t *testing.T) {
 		g.Expect(os.ReadFile(filepath.Join(dir, name))).To(BeEquivalentTo("xxx"))
 	}
 }
+
+func TestDrillsAreExtractedWithAndWithoutASuffix(t *testing.T) {
+	const earlier, later = "restore-drill-20261229t223000", "restore-drill-20261230t223000-00ab"
+	stream := archiveOf(t, tar.Header{Name: earlier + "/report.json"}, tar.Header{Name: later + "/report.json"})
+	NewWithT(t).Expect(extract(stream, t.TempDir(), defaultLimits)).To(Equal([]string{earlier, later}))
+}
