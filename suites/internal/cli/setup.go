@@ -98,7 +98,7 @@ func (c *Call) setupForCluster(ctx context.Context, job setup.Job, opts setup.Op
 		return "", usageErrorf("no hardened stack was found in namespace %s: pass the gs:// or s3:// prefix of "+
 			"the backups, or check --context", opts.Namespace)
 	case err != nil:
-		slog.Warn("cannot read the cluster, so this output is for a new CronJob at 01:30: "+
+		slog.Warn("cannot read the cluster, so this output is for a new CronJob at its default time: "+
 			"if the cluster already has a nightly job, or for the hardened stack, pass --context", "reason", err)
 	}
 	return job.Manifests(opts)

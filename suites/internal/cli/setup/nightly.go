@@ -3,13 +3,10 @@ package setup
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
-	batchv1 "k8s.io/api/batch/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -61,9 +58,14 @@ func (j Job) cronJobManifests(opts Options) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	name, schedule := retrieve.NameFor(cronJobPrefixes[j], opts.Namespace), freeSchedule(opts.CronJobs)
+	name := retrieve.NameFor(cronJobPrefixes[j], opts.Namespace)
 	if opts.Installed != nil {
-		name, schedule = opts.Installed.Name, opts.Installed.Spec.Schedule
+		name = opts.Installed.Name
+	}
+	schedule, suspend := j.schedule(opts)
+	timing := "schedule: " + strconv.Quote(schedule)
+	if suspend {
+		timing += "\n  suspend: true"
 	}
 	if err := j.adapt(objects.Find("CronJob", retrieve.CronJob), opts); err != nil {
 		return "", err
@@ -74,7 +76,7 @@ func (j Job) cronJobManifests(opts Options) (string, error) {
 		unsetBackup, strconv.Quote(strings.ReplaceAll(opts.Backup, "$", "$$")), // the kubelet expands $(NAME)
 		`CLUSTER_NAME: ""`, "CLUSTER_NAME: " + strconv.Quote(opts.ClusterName),
 		"-namespace=vault", "-namespace=" + opts.Namespace, "-trials=5", "-trials=" + strconv.Itoa(cmp.Or(opts.Trials, 5)),
-		"schedule: " + dailyAt(1), "schedule: " + strconv.Quote(schedule),
+		"schedule: " + schedules[Nightly][0], timing,
 	}
 	comment, rename := "", "${1}: "+name+"${2}"
 	if j == Nightly {
@@ -84,17 +86,4 @@ func (j Job) cronJobManifests(opts Options) (string, error) {
 	overlay, err := objects.YAML()
 	text := avoidedNamespace.ReplaceAllString(string(overlay), "${1}"+strconv.Quote(opts.Namespace))
 	return comment + strings.NewReplacer(values...).Replace(ownNames.ReplaceAllString(text, rename)), err
-}
-
-func dailyAt(hour int) string { return fmt.Sprintf("30 %d * * *", hour) }
-
-// freeSchedule returns the first of every second hour without a job, because a failover test disturbs the other jobs of
-// its Vault, and can drain another Vault's nodes.
-func freeSchedule(others []batchv1.CronJob) string {
-	hour := 1
-	taken := func(c batchv1.CronJob) bool { return c.Spec.Schedule == dailyAt(hour) }
-	for hour < 23 && slices.ContainsFunc(others, taken) {
-		hour += 2
-	}
-	return dailyAt(hour)
 }

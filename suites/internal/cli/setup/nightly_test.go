@@ -67,7 +67,7 @@ func TestTheJobsOfAVaultAreInstalledAndRevokedSeparately(t *testing.T) {
 		g.Expect(objectsOf(t, job, inspect(job))).To(Equal(objects), "repeating setup changes nothing")
 	}
 	g.Expect(schedules).To(Equal(map[string]string{
-		"vaultproof-audit-keys": "30 1 * * *", "vaultproof-drill-keys": "30 3 * * *", "vaultproof-nightly-keys": "30 5 * * *",
+		"vaultproof-audit-keys": "30 23 * * *", "vaultproof-drill-keys": "30 22 * * *", "vaultproof-nightly-keys": "30 1 * * *",
 	}))
 	g.Expect(slices.Collect(maps.Keys(installed))).To(ContainElements(
 		"PersistentVolumeClaim vaultproof-system/vaultproof-drill-keys-artifacts",
