@@ -22,6 +22,7 @@ func TestATestThatCannotStartPublishesTheCause(t *testing.T) {
 		{"RunSuites", "-accepted=missing.yaml", "missing.yaml"},
 		{"RunSuites", "-accepted=" + key, "[redacted]"},
 		{"RunSuites", "-keep=all", "invalid --keep"},
+		{"RunSuites", "-pushgateway=no-scheme", "invalid --pushgateway"},
 		{"Run", "-keep=all", "invalid --keep"},
 		{"Run", "-keep=all -list", ""},
 		{"Run", "-accepted=missing.yaml -dry-run", ""},

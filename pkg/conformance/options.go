@@ -129,8 +129,8 @@ type VerdictOptions struct {
 type OutputOptions struct {
 	// Artifacts is the directory that gets one subdirectory per run.
 	Artifacts string
-	// Keep is the number of runs to keep in Artifacts, including this one. Older runs are deleted when
-	// this one starts. Zero keeps all runs.
+	// Keep is the number of runs of this profile and Vault to keep in Artifacts, including this one. Older
+	// ones are deleted. Zero keeps all runs.
 	Keep int
 	// ClusterName is the name of the cluster in the report.
 	ClusterName string

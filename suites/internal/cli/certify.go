@@ -23,6 +23,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/run"
+	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 	"github.com/vaultproof/vaultproof/suites/internal/run/publish"
 	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
@@ -167,7 +168,10 @@ func (c *Call) runSuites(ctx context.Context, opts conformance.Options, tenants 
 	}
 	verdict, err := run.Command(ctx, opts, clients)
 	c.published = err == nil || errors.Is(err, publish.ErrIncomplete)
-	if err != nil && (opts.DryRun || errors.Is(err, run.ErrDeclined)) && verdict != "" { // nothing ran
+	if errors.Is(err, evidence.ErrPath) {
+		return coded{err, exitUsage}
+	}
+	if !c.published && verdict != "" { // nothing ran
 		return coded{err, report.ExitCode(verdict)}
 	}
 	if err != nil && (verdict == "" || report.ExitCode(verdict) == 0) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -62,9 +61,6 @@ func (c *Call) requestedVault() report.Target {
 func (c *Call) publish(ctx context.Context, r *report.Report, save func() error) error {
 	c.nameVault(r)
 	c.published = true
-	if err := publish.DropOlder(c.Artifacts, r.RunID, c.options.Keep); err != nil { // first, in case the volume is full
-		slog.Warn("cannot delete old runs", "reason", err.Error())
-	}
 	outputs := publish.Outputs{OutputOptions: c.options.OutputOptions, Signer: c.signer}
 	if c.JSON {
 		outputs.JSON = c.Out

@@ -242,3 +242,44 @@ func TestKeepDeletesOnlyOlderReportsOfTheSameJob(t *testing.T) {
 		})
 	}
 }
+
+func TestEveryJobRefusesToOverwriteAFileWithEvidence(t *testing.T) {
+	for _, job := range fourJobs {
+		t.Run(job.name, func(t *testing.T) {
+			mockContext(t)
+			g, rec := NewWithT(t), newReceiver(t)
+			writeFile(t, ".", "notes.txt", "mine")
+			_, _, err := execute(t, strings.Fields(job.name+job.args+" --context staging --evidence notes.txt"+rec.flags)...)
+			g.Expect(ExitCode(err)).To(Equal(exitUsage), "%v", err)
+			g.Expect(rec.expect(g, job.name, report.VerdictInconclusive, "not an evidence file")).NotTo(ContainSubstring("verdict:"))
+			g.Expect(os.ReadFile("notes.txt")).To(BeEquivalentTo("mine"))
+		})
+	}
+}
+
+func TestWhiteSpaceAroundAURLIsIgnored(t *testing.T) {
+	mockContext(t)
+	g, rec := NewWithT(t), newReceiver(t)
+	args := strings.Fields("audit --context staging" + rec.flags)
+	for i, arg := range args {
+		if strings.HasPrefix(arg, "http://") {
+			args[i] = " " + arg + "\r\n"
+		}
+	}
+	_, _, err := execute(t, args...)
+	g.Expect(ExitCode(err)).To(Equal(exitInfrastructure), "%v", err)
+	rec.expect(g, auditName, report.Infrastructure, "is not a Kubernetes API")
+}
+
+func TestEveryRunIDHasARandomSuffix(t *testing.T) {
+	for _, job := range fourJobs {
+		t.Run(job.name, func(t *testing.T) {
+			mockContext(t)
+			t.Chdir(t.TempDir())
+			_, _, err := execute(t, strings.Fields(job.name+job.args+" --context staging")...)
+			g := NewWithT(t)
+			g.Expect(ExitCode(err)).To(Equal(exitInfrastructure), "%v", err)
+			g.Expect(os.Readlink(filepath.Join("artifacts", job.latest))).To(MatchRegexp(`\d{8}t\d{6}-[0-9a-f]{4}$`))
+		})
+	}
+}

@@ -23,6 +23,11 @@ func str(field *string) value {
 	return choice(field, func(text string) (string, error) { return text, nil })
 }
 
+// address ignores the white space around a URL, such as the line break that ends a Secret created from a file.
+func address(field *string) value {
+	return choice(field, func(text string) (string, error) { return strings.TrimSpace(text), nil })
+}
+
 // choice is a text that a function validates and converts.
 func choice[T ~string](field *T, parse func(string) (T, error)) value {
 	return value{"string", string(*field), func(text string) (err error) {

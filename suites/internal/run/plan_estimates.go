@@ -2,7 +2,9 @@ package run
 
 import (
 	"cmp"
+	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -23,9 +25,10 @@ const durationHistory = 3
 // trials for checks that have several; a time measured with another number is ignored.
 func durations(artifacts string, trials map[string]int) map[string]time.Duration {
 	takes := map[string]time.Duration{}
-	runs, _ := runsIn(artifacts) // without earlier runs, the forecast uses Check.Duration
-	for _, id := range runs[max(0, len(runs)-durationHistory):] {
-		r, err := report.Load(filepath.Join(artifacts, id))
+	// Without earlier runs, the forecast uses Check.Duration.
+	runs, _ := fs.Glob(os.DirFS(artifacts), "[0-9]*t[0-9]*-*/"+conformance.TimelineFile)
+	for _, timeline := range runs[max(0, len(runs)-durationHistory):] {
+		r, err := report.Load(filepath.Join(artifacts, filepath.Dir(timeline)))
 		if err != nil {
 			continue // it is only a forecast
 		}

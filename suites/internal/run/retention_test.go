@@ -59,9 +59,7 @@ func TestOldRunsAreDropped(t *testing.T) {
 		want []string
 	}{{0, names(t, dir)}, {2, []string{compared, undone, alive, foreign, latest, "mine", "latest"}}} {
 		s.plan.opts.Keep = c.keep
-		if err := s.archive.dropOld(); err != nil {
-			t.Fatal(err)
-		}
+		s.archive.dropOld(experiment.NewID(now))
 		slices.Sort(c.want)
 		if got := names(t, dir); !slices.Equal(got, c.want) {
 			t.Errorf("-keep %d leaves %v, want %v", c.keep, got, c.want)

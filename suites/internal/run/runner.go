@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -69,10 +68,8 @@ func openRun(opts conformance.Options, clients Clients) (*runner, error) {
 	}
 	past := &archive{plan: plan, started: started, inputs: files}
 	past.readEarlier()
-	if err := past.dropOld(); err != nil {
-		slog.Warn("cannot delete old runs", "reason", err.Error())
-	}
 	vault := newSubject(experiment.NewID(started), nil, clients)
+	past.dropOld(vault.runID)
 	const unwritable = "cannot write to the artifacts directory (%w): free disk space, or choose another directory with --artifacts"
 	if err := vault.Open(opts.Artifacts, vault.runID); err != nil {
 		return nil, fmt.Errorf(unwritable, err)

@@ -157,8 +157,8 @@ func runFakes(t *testing.T, mode, scenario string, args ...string) fakeRun {
 	for _, event := range regexp.MustCompile(`<event (\w+)>`).FindAllStringSubmatch(run.output, -1) {
 		run.events = strings.TrimSpace(run.events + " " + event[1])
 	}
-	if runs, _ := runsIn(filepath.Join(run.dir, "artifacts")); len(runs) > 0 {
-		r, err := report.Load(filepath.Join(run.dir, "artifacts", runs[0]))
+	if runs, _ := filepath.Glob(filepath.Join(run.dir, "artifacts", "[0-9]*", conformance.TimelineFile)); len(runs) > 0 {
+		r, err := report.Load(filepath.Dir(runs[0]))
 		g.Expect(err).NotTo(gomega.HaveOccurred())
 		run.report = *r
 	}

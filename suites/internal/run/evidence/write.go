@@ -20,11 +20,14 @@ import (
 // payloadType is the DSSE payload type of an in-toto statement.
 const payloadType = "application/vnd.in-toto+json"
 
+// ErrPath means that the path of the evidence cannot be used.
+var ErrPath = errors.New("specify another path")
+
 // Prepare removes an earlier run's evidence at path, so that it is not mistaken for the result of a run that writes
 // none. If the file is not evidence, Prepare keeps it and returns an error.
 func Prepare(path string) error {
 	if at, err := os.Stat(filepath.Dir(path)); err != nil || !at.IsDir() {
-		return fmt.Errorf("the directory for evidence file %s does not exist: create it, or specify another path", path)
+		return fmt.Errorf("the directory for evidence file %s does not exist: create it, or %w", path, ErrPath)
 	}
 	text, err := bounded.ReadFile(path, largestEvidence)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -32,7 +35,7 @@ func Prepare(path string) error {
 	}
 	var old file
 	if err != nil || len(text) > 0 && (json.Unmarshal(text, &old) != nil || old.Statement == "" && old.envelope().PayloadType != payloadType) {
-		return fmt.Errorf("refusing to overwrite %s, which is not an evidence file: specify another path", path)
+		return fmt.Errorf("refusing to overwrite %s, which is not an evidence file: %w", path, ErrPath)
 	}
 	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("removing the evidence of an earlier run: %w", err)

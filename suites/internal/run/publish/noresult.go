@@ -46,7 +46,8 @@ func NoResult(ctx context.Context, opts conformance.Options, failed FailedStart)
 		JUnit: opts.JUnit, MetricsFile: valid.MetricsFile, Pushgateway: valid.Pushgateway, Webhook: valid.Webhook, NoSummary: true,
 	}
 	var err error
-	if _, missing := os.Stat(opts.Evidence); missing == nil {
+	_, missing := os.Stat(opts.Evidence)
+	if missing == nil && !errors.Is(failed.Cause, evidence.ErrPath) {
 		err = evidence.Prepare(opts.Evidence)
 	}
 	err = errors.Join(err, outputs.Publish(ctx, Result{Report: r}))

@@ -61,6 +61,7 @@ func (result Result) acceptable() *report.Report {
 // If a file cannot be saved, it revokes a passing verdict, so that all outputs agree with the exit code.
 func (o Outputs) Publish(ctx context.Context, result Result) error {
 	ctx, r := context.WithoutCancel(ctx), result.Report
+	o.DropOlder(r) // first, in case the volume is full
 	revoke(r, result.Unsaved)
 	unsaved := o.save(result)
 	revoked := revoke(r, unsaved)
