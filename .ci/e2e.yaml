@@ -309,7 +309,7 @@
 
 - name: nightly
   purpose: The CronJobs report a broken Vault and a truncated backup in their messages, alerts and page.
-  measured: 3.4 min # on a busy machine, only the first case
+  measured: 18.3 min # on a busy machine
   timeout: 45
   needs: stack
   package: ./suites/internal/e2e/nightly
