@@ -19,13 +19,15 @@ const (
 
 // tunnelScript connects its input and output to the host $0 and the port $1. Vault's Alpine image has nc, and its UBI
 // image has bash. Unlike the arguments of wget, the stream appears in neither the audit log of Kubernetes nor the list
-// of processes. The script ends when either side closes, so it leaves no process in Vault's container.
+// of processes. The script ends when either side closes, so it leaves no process in Vault's container. It polls,
+// because `wait -n` misses a side that has already closed.
 const tunnelScript = `if command -v nc >/dev/null; then exec nc -w 20 "$0" "$1"; fi
 command -v bash >/dev/null || { echo "the image has neither nc nor bash" >&2; exit 127; }
 exec bash -c 'exec 3<>"/dev/tcp/$0/$1" || exit
 cat <&0 >&3 & request=$!
 cat <&3 & response=$!
-wait -n; kill $request $response 2>/dev/null; wait' "$0" "$1"`
+while kill -0 $request && kill -0 $response; do sleep 0.05; done 2>/dev/null
+kill $request $response 2>/dev/null; wait' "$0" "$1"`
 
 // hostPattern excludes text that nc would read as an option.
 var hostPattern = regexp.MustCompile(`^[\w:][\w.:-]*$`)
