@@ -32,7 +32,7 @@ export PATH := $(PATH):/usr/local/go/bin
 export CGO_ENABLED := 0
 OPTIMIZED   := -mod=readonly -trimpath -buildvcs=false -pgo=off -gcflags=all=-dwarf=false
 NOT_INLINED := k8s.io sigs.k8s.io github.com/chaos-mesh github.com/containerd github.com/coredns github.com/quic-go \
-  github.com/google/gnostic-models github.com/prometheus/prometheus golang.org/x/tools honnef.co \
+  github.com/google/gnostic-models golang.org/x/tools honnef.co \
   github.com/vaultproof/vaultproof
 export GOFLAGS := $(OPTIMIZED) $(foreach path,$(NOT_INLINED),'-gcflags=$(path)/...=-dwarf=false -l')
 # The lint target runs vet. Under `go test`, vet would analyze every dependency.
