@@ -129,7 +129,7 @@ func (g *gateCall) run(ctx context.Context) (err error) {
 		g.kind.Run, g.opts.Kind = g.runOnKind, &g.kind
 	}
 	g.opts.Find, g.opts.Context = g.find, g.options.Context
-	g.opts.Kubeconfig, _ = g.printedKubeconfig() // find reports why there is none
+	g.opts.Kubeconfig, _ = g.printedKubeconfig() // the search for Vault reports a missing cluster
 
 	result := gate.Run(ctx, g.opts)
 	outputErr := g.publish(ctx, result.Report, func() error { return result.Write(g.Artifacts) })
